@@ -15,7 +15,7 @@ import { endChild } from '../end-child.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-atomic-'))
 const path = join(directory, 'state.json')
-const content = (): string => readFileSync(path, 'utf8')
+const readContent = (): string => readFileSync(path, 'utf8')
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
@@ -27,7 +27,8 @@ describe('a replaced file', () => {
   it('has the new content and mode, and leaves no temporary file', async () => {
     await replaceFile(path, 'one')
     await replaceFile(path, 'two', { durable: false })
-    expect(content()).toBe('two')
+
+    expect(readContent()).toBe('two')
     expect(statSync(path).mode & 0o777).toBe(0o600)
 
     await replaceFile(path, 'three', { mode: 0o644 })
@@ -43,13 +44,13 @@ describe('a replaced file', () => {
     })
 
     await expect(fill).rejects.toThrow('the disk is full')
-    expect(content()).toBe('old')
+    expect(readContent()).toBe('old')
     expect(readdirSync(directory)).toEqual(['state.json'])
   })
 
   it('keeps its old content if the process is killed while writing', async () => {
     writeFileSync(path, 'old')
-    const program = `
+    const script = `
       const { fillFile } = await import(${JSON.stringify(join(import.meta.dirname, '../../dist/base/atomic-file.js'))})
       setInterval(() => {}, 1000)
       await fillFile(${JSON.stringify(path)}, async (file) => {
@@ -58,37 +59,39 @@ describe('a replaced file', () => {
         await new Promise(() => {})
       })`
 
-    const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     await once(child.stdout, 'data')
     await endChild(child)
 
-    expect(content()).toBe('old')
+    expect(readContent()).toBe('old')
 
-    const unfinished = generateTempPath(path)
-    writeFileSync(unfinished, 'of this process')
+    const activeTempFile = generateTempPath(path)
+    writeFileSync(activeTempFile, 'of this process')
     expect(readdirSync(directory)).toHaveLength(3)
 
     await removeAbandonedTempFiles(path)
-    expect(readdirSync(directory).sort()).toEqual(['state.json', basename(unfinished)])
+    expect(readdirSync(directory).sort()).toEqual(['state.json', basename(activeTempFile)])
 
-    rmSync(unfinished)
+    rmSync(activeTempFile)
     await replaceFile(path, 'new')
-    expect(content()).toBe('new')
+    expect(readContent()).toBe('new')
   })
 
   it('has the complete content of one writer if many write at once', async () => {
     const texts = Array.from({ length: 20 }, (_, i) => String(i).repeat(1000))
     await Promise.all(texts.map((text) => replaceFile(path, text)))
-    expect(texts).toContain(content())
+
+    expect(texts).toContain(readContent())
     expect(readdirSync(directory)).toEqual(['state.json'])
   })
 })
 
 it('is created by exactly one of several processes', async () => {
-  const won = await Promise.all(['a', 'b', 'c'].map((text) => createFile(path, text)))
-  expect(won.filter(Boolean)).toHaveLength(1)
-  expect(content()).toBe(['a', 'b', 'c'][won.indexOf(true)])
+  const created = await Promise.all(['a', 'b', 'c'].map((text) => createFile(path, text)))
+
+  expect(created.filter(Boolean)).toHaveLength(1)
+  expect(readContent()).toBe(['a', 'b', 'c'][created.indexOf(true)])
   expect(readdirSync(directory)).toEqual(['state.json'])
 })

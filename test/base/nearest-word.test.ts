@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { findNearestWord } from '../../src/base/nearest-word.js'
 
-const known = ['status', 'up', 'down', 'kubectl', 'kubeconfig', 'machines', 'check', 'plan']
+const knownWords = ['status', 'up', 'down', 'kubectl', 'kubeconfig', 'machines', 'check', 'plan']
 
-describe('nearestWord', () => {
+describe('findNearestWord', () => {
   it.each([
     ['stauts', 'status'],
     ['Status', 'status'],
@@ -12,19 +12,19 @@ describe('nearestWord', () => {
     ['kubect', 'kubectl'],
     ['chekc', 'check'],
     ['dwon', 'down'],
-  ])('%s is %s', (given, meant) => expect(findNearestWord(given, known)).toBe(meant))
+  ])('%s is %s', (input, suggestion) => expect(findNearestWord(input, knownWords)).toBe(suggestion))
 
-  it.each(['frobnicate', 'xyz', ''])('%s has no similar word', (given) =>
-    expect(findNearestWord(given, known)).toBeUndefined(),
+  it.each(['frobnicate', 'xyz', ''])('%s has no similar word', (input) =>
+    expect(findNearestWord(input, knownWords)).toBeUndefined(),
   )
 
   it('finds every known word, also with two swapped neighbours', () => {
     fc.assert(
-      fc.property(fc.constantFrom(...known), fc.nat(), (word, at) => {
-        const i = at % (word.length - 1)
+      fc.property(fc.constantFrom(...knownWords), fc.nat(), (word, position) => {
+        const i = position % (word.length - 1)
         const swapped = word.slice(0, i) + word[i + 1] + word[i] + word.slice(i + 2)
-        expect(findNearestWord(word, known)).toBe(word)
-        if (word.length > 3) expect(findNearestWord(swapped, known)).toBe(word)
+        expect(findNearestWord(word, knownWords)).toBe(word)
+        if (word.length > 3) expect(findNearestWord(swapped, knownWords)).toBe(word)
       }),
     )
   })

@@ -2,42 +2,43 @@ import { describe, expect, it } from 'vitest'
 import { pause } from '../../src/base/clock.js'
 import { until } from '../../src/base/until.js'
 
-const late = (): never => {
+const throwTimeout = (): never => {
   throw new Error('too late')
 }
 
 describe('until', () => {
   it('repeats until there is a value', async () => {
-    let asked = 0
+    let attempts = 0
+
     expect(
       await until(
         { everyMs: 1, withinMs: 60_000 },
-        async () => (++asked === 4 ? 'here' : undefined),
-        late,
+        async () => (++attempts === 4 ? 'here' : undefined),
+        throwTimeout,
       ),
     ).toBe('here')
-    expect(asked).toBe(4)
+    expect(attempts).toBe(4)
   })
 
-  it('makes one attempt with a time of 0, then uses the result of `late`', async () => {
-    let asked = 0
+  it('makes one attempt with a timeout of 0, then returns the result of the timeout handler', async () => {
+    let attempts = 0
 
     const query = async (): Promise<string | undefined> => {
-      asked++
+      attempts++
       return undefined
     }
 
     expect(await until({ everyMs: 1, withinMs: 0 }, query, () => 'the last one')).toBe(
       'the last one',
     )
-    expect(asked).toBe(1)
+    expect(attempts).toBe(1)
   })
 
-  it('ends at the deadline with the last passing error', async () => {
-    let asked = 0
+  it('stops at the deadline with the last transient error', async () => {
+    let attempts = 0
 
     const query = async (): Promise<string> => {
-      throw new Error(`refused ${++asked}`)
+      throw new Error(`refused ${++attempts}`)
     }
 
     let nowMs = 0
@@ -48,45 +49,48 @@ describe('until', () => {
       },
     }
 
-    const last = await until(
+    const lastMessage = await until(
       { everyMs: 5, withinMs: 60, isTransient: () => true, clock },
       query,
       (error) => (error as Error).message,
     )
 
-    expect([last, nowMs]).toEqual(['refused 13', 60])
+    expect([lastMessage, nowMs]).toEqual(['refused 13', 60])
   })
 
   it('throws other errors at once', async () => {
     const query = (): Promise<string> => Promise.reject(new Error('forbidden'))
-    await expect(until({ everyMs: 1, withinMs: 60_000 }, query, late)).rejects.toThrow('forbidden')
+
+    await expect(until({ everyMs: 1, withinMs: 60_000 }, query, throwTimeout)).rejects.toThrow(
+      'forbidden',
+    )
     await expect(
-      until({ everyMs: 1, withinMs: 60_000, isTransient: () => false }, query, late),
+      until({ everyMs: 1, withinMs: 60_000, isTransient: () => false }, query, throwTimeout),
     ).rejects.toThrow('forbidden')
   })
 
   it('throws the reason of the signal, also during a pause', async () => {
-    const stop = new AbortController()
+    const controller = new AbortController()
     const waiting = until(
-      { everyMs: 60_000, withinMs: 600_000, signal: stop.signal },
+      { everyMs: 60_000, withinMs: 600_000, signal: controller.signal },
       async () => undefined,
-      late,
+      throwTimeout,
     )
 
-    setTimeout(() => stop.abort(new Error('interrupted')), 10)
+    setTimeout(() => controller.abort(new Error('interrupted')), 10)
     await expect(waiting).rejects.toThrow('interrupted')
   })
 
   it('throws the reason of the signal if the signal caused the error', async () => {
-    const stop = new AbortController()
+    const controller = new AbortController()
 
     const query = async (): Promise<never> => {
-      stop.abort(new Error('interrupted'))
+      controller.abort(new Error('interrupted'))
       throw new Error('socket closed')
     }
 
     await expect(
-      until({ everyMs: 1, withinMs: 1000, signal: stop.signal }, query, late),
+      until({ everyMs: 1, withinMs: 1000, signal: controller.signal }, query, throwTimeout),
     ).rejects.toThrow('interrupted')
   })
 })
@@ -96,9 +100,9 @@ it('a pause ends early without an error when the signal aborts, even if many sha
   const onWarning = (warning: Error): number => warnings.push(warning)
   process.on('warning', onWarning)
 
-  const stop = new AbortController()
-  const pauses = Array.from({ length: 30 }, () => pause(60_000, stop.signal))
-  setTimeout(() => stop.abort(), 10)
+  const controller = new AbortController()
+  const pauses = Array.from({ length: 30 }, () => pause(60_000, controller.signal))
+  setTimeout(() => controller.abort(), 10)
   await Promise.all(pauses)
   await pause(1)
   process.off('warning', onWarning)

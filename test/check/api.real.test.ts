@@ -17,18 +17,18 @@ import { demo } from '../demo.js'
 const binaries = { etcd: etcdBinary(), apiServer: apiServerBinary() }
 /** More than one page. QUORATE_TEST_PODS=5000 is the size that quorate promises. */
 const podCount = Number(process.env.QUORATE_TEST_PODS ?? 600)
-const patiently = { timeout: 60_000 }
+const pollOptions = { timeout: 60_000 }
 
 describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real API server', () => {
-  let store: EtcdCluster
+  let etcd: EtcdCluster
   let server: ApiServer
   let client: ApiServer['client']
   const create = (apiVersion, kind, name, namespace, rest = {}) =>
     client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
 
   beforeAll(async () => {
-    store = await EtcdCluster.start(binaries.etcd, 1)
-    server = await ApiServer.start(binaries.apiServer, store)
+    etcd = await EtcdCluster.start(binaries.etcd, 1)
+    server = await ApiServer.start(binaries.apiServer, etcd)
     client = server.client
     for (const object of clusterObjects(demo)) await client.apply(object)
     for (const namespace of ['default', 'kube-system', 'quorate-system']) {
@@ -38,20 +38,20 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
 
   afterAll(async () => {
     await server?.stop()
-    await store?.stop()
+    await etcd?.stop()
   })
 
   it('contain all nodes and pods of a large cluster', { timeout: 300_000 }, async () => {
-    const numbers = (length) => Array.from({ length }, (_, index) => index)
-    await mapWithConcurrency(numbers(100), 16, (index) => create('v1', 'Node', `n-${index}`))
+    const range = (length) => Array.from({ length }, (_, index) => index)
+    await mapWithConcurrency(range(100), 16, (index) => create('v1', 'Node', `n-${index}`))
 
-    const spec = (index) => ({
+    const buildPodSpec = (index) => ({
       nodeName: `n-${index % 100}`,
       containers: [{ name: 'a', image: 'a' }],
     })
 
-    await mapWithConcurrency(numbers(podCount), 16, (index) =>
-      create('v1', 'Pod', `p-${index}`, 'kube-system', { spec: spec(index) }),
+    await mapWithConcurrency(range(podCount), 16, (index) =>
+      create('v1', 'Pod', `p-${index}`, 'kube-system', { spec: buildPodSpec(index) }),
     )
 
     const ctx = {
@@ -77,14 +77,14 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     ['permissions', (call) => findMissingPermissions(client, call)],
   ])('about %s survive a late response', async (_, query) => {
     const send = client.raw.bind(client)
-    const late = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
+    const requestSpy = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
       server.process.kill('SIGSTOP')
       return send(method, path, { ...options, deadlineMs: 200 }).finally(() =>
         server.process.kill('SIGCONT'),
       )
     })
 
-    onTestFinished(() => late.mockRestore())
+    onTestFinished(() => requestSpy.mockRestore())
     expect(await query({ deadlineMs: 10_000 })).toEqual([])
   })
 
@@ -108,7 +108,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     }
 
     await expect
-      .poll(() => findTestPodRejection(client, demo, {}), patiently)
+      .poll(() => findTestPodRejection(client, demo, {}), pollOptions)
       .toMatch(/^minimum memory usage/)
     expect(await findBlockedWrites(client, demo, {})).toEqual([])
 
@@ -131,7 +131,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     )
 
     await expect
-      .poll(() => findBlockedWrites(client, demo, {}), patiently)
+      .poll(() => findBlockedWrites(client, demo, {}), pollOptions)
       .toEqual([expect.stringMatching(/^ConfigMap: .*gone.example.com/)])
   })
 
@@ -149,7 +149,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
 
     await create('apiregistration.k8s.io/v1', 'APIService', 'v1.example.com', undefined, { spec })
     await expect
-      .poll(() => findUnavailableApiServices(client, {}), patiently)
+      .poll(() => findUnavailableApiServices(client, {}), pollOptions)
       .toEqual([expect.stringMatching(/^v1.example.com: service\/gone/)])
   })
 })

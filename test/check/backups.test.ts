@@ -14,7 +14,7 @@ const cluster: Cluster = {
 
 const observed = healthyObserved(cluster)
 const nowMs = Date.parse(observed.at)
-const ago = (hours: number): number => nowMs - hours * hourMs
+const hoursAgo = (hours: number): number => nowMs - hours * hourMs
 
 const evaluate = (...backups: Partial<BackupFacts>[]): string => {
   const [check] = backupChecks
@@ -29,36 +29,38 @@ const evaluate = (...backups: Partial<BackupFacts>[]): string => {
   return `${result?.verdict}: ${result?.evidence}`
 }
 
-describe('the check about backups', () => {
-  it('holds while a backup is recent, or none is due yet', () => {
-    const newestMs = ago(12)
-    expect(evaluate({ sinceMs: ago(100), newestMs }, {})).toBe(
+describe('the backup check', () => {
+  it('passes while a backup is recent, or none is due yet', () => {
+    const newestMs = hoursAgo(12)
+    expect(evaluate({ sinceMs: hoursAgo(100), newestMs }, {})).toBe(
       'True: the newest is 12 h old, none was restored as a test',
     )
-    expect(evaluate({ sinceMs: ago(999), newestMs, testRestoreMs: ago(720) })).toBe(
+    expect(evaluate({ sinceMs: hoursAgo(999), newestMs, testRestoreMs: hoursAgo(720) })).toBe(
       'True: the newest is 12 h old, last test restore 30 days ago',
     )
-    expect(evaluate({ sinceMs: ago(1) })).toBe('True: there is none yet')
+    expect(evaluate({ sinceMs: hoursAgo(1) })).toBe('True: there is none yet')
     expect(backupChecks.filter((check) => check.applies(demo))).toEqual([])
   })
 
-  it('fails when backups are overdue or the last attempt failed, and is unknown without an answer', () => {
-    expect(evaluate({ sinceMs: ago(100), newestMs: ago(14) })).toBe('False: the newest is 14 h old')
-    expect(evaluate({ sinceMs: ago(14) })).toBe('False: there is none yet')
+  it('fails when backups are overdue or the last attempt failed, and is unknown without a response', () => {
+    expect(evaluate({ sinceMs: hoursAgo(100), newestMs: hoursAgo(14) })).toBe(
+      'False: the newest is 14 h old',
+    )
+    expect(evaluate({ sinceMs: hoursAgo(14) })).toBe('False: there is none yet')
     expect(
       evaluate(
-        { sinceMs: ago(100), newestMs: ago(1) },
-        { sinceMs: ago(100), outcome: 'no directory' },
+        { sinceMs: hoursAgo(100), newestMs: hoursAgo(1) },
+        { sinceMs: hoursAgo(100), outcome: 'no folder' },
       ),
-    ).toContain('no directory')
+    ).toContain('no folder')
     expect(evaluate({}, {})).toMatch(/^Unknown/)
   })
 
   it('fails if a backup has a time in the future, because it would seem new for a long time', () => {
-    expect(evaluate({ sinceMs: ago(100), newestMs: ago(-24) })).toBe(
-      `False: there is none yet; another one has a time in the future, ${new Date(ago(-24)).toISOString()}`,
+    expect(evaluate({ sinceMs: hoursAgo(100), newestMs: hoursAgo(-24) })).toBe(
+      `False: there is none yet; another one has a time in the future, ${new Date(hoursAgo(-24)).toISOString()}`,
     )
-    expect(evaluate({ sinceMs: ago(100), newestMs: ago(-0.1) })).toMatch(
+    expect(evaluate({ sinceMs: hoursAgo(100), newestMs: hoursAgo(-0.1) })).toMatch(
       /^True: the newest is 0 min old/,
     )
   })

@@ -2,12 +2,12 @@ import { expect, it } from 'vitest'
 import { checks } from '../../src/check/registry.js'
 import { backedUp as demo, healthyObserved } from './support/healthy.js'
 
-const evaluate = (first = {}) => {
+const evaluate = (firstMemberOverrides = {}) => {
   const observed = healthyObserved(demo)
   const etcd = observed.etcd.map(({ hash: _, ...member }, i) => ({
     ...member,
     dbSizeBytes: 2e9,
-    ...(i === 0 ? first : {}),
+    ...(i === 0 ? firstMemberOverrides : {}),
   }))
 
   return checks.find(({ id }) => id === 'etcd/equal-hash').evaluate(demo, { ...observed, etcd })

@@ -10,7 +10,7 @@ import { healthyLive, healthyObserved } from './support/healthy.js'
  * A healthy cluster as kubeadm leaves it: no test pods, no budget, and both replicas of CoreDNS on
  * one node.
  */
-const factsOf = (cluster: Cluster) => {
+const buildFacts = (cluster: Cluster) => {
   const [observed, live] = [healthyObserved(cluster), healthyLive(cluster)]
   const pods = observed.pods.flatMap((pod) =>
     pod.namespace === 'kube-system' ? [{ ...pod, node: 'cp-1' }] : [],
@@ -23,17 +23,17 @@ const factsOf = (cluster: Cluster) => {
   }
 }
 
-const failuresOf = (cluster: Cluster, { observed, live } = factsOf(cluster)) =>
+const listFailedChecks = (cluster: Cluster, { observed, live } = buildFacts(cluster)) =>
   listChecks(cluster)
     .map((check) => check.evaluate(cluster, observed, live))
     .filter(({ verdict }) => verdict !== 'True')
     .map(({ id }) => id)
 
 it('reports no failure for what quorate has not installed, and says what it did not check', () => {
-  expect(failuresOf(defaultCluster())).toEqual(
+  expect(listFailedChecks(defaultCluster())).toEqual(
     expect.arrayContaining(['workload/ready', 'dns/budget', 'dns/replicas']),
   )
-  expect(failuresOf(kubeadmObserved())).toEqual([])
+  expect(listFailedChecks(kubeadmObserved())).toEqual([])
   expect(listNotApplicableChecks(defaultCluster())).toEqual([])
   expect(listNotApplicableChecks(kubeadmObserved())).toContainEqual({
     id: 'workload/ready',
@@ -45,11 +45,11 @@ it('reports no failure for what quorate has not installed, and says what it did 
 
 it('still reports a dead proxy and a node that is not ready', () => {
   const cluster = kubeadmObserved()
-  const facts = factsOf(cluster)
+  const facts = buildFacts(cluster)
   facts.observed.balancers[0].running = false
   facts.observed.nodes[0].ready = false
 
-  expect(failuresOf(cluster, facts)).toEqual([
+  expect(listFailedChecks(cluster, facts)).toEqual([
     'balancer/running',
     'balancer/backends',
     'nodes/ready',
@@ -58,12 +58,12 @@ it('still reports a dead proxy and a node that is not ready', () => {
 
 it('checks a machine without a login only through the API', () => {
   const cluster = kubeadmObserved({ noLogin: 'w-2' })
-  const facts = factsOf(cluster)
+  const facts = buildFacts(cluster)
   facts.observed.machines = facts.observed.machines.filter(({ machine }) => machine !== 'w-2')
-  expect(failuresOf(cluster, facts)).toEqual([])
+  expect(listFailedChecks(cluster, facts)).toEqual([])
 
   facts.observed.nodes = facts.observed.nodes.filter(({ name }) => name !== 'w-2')
-  expect(failuresOf(cluster, facts)).toContain('nodes/ready')
+  expect(listFailedChecks(cluster, facts)).toContain('nodes/ready')
 })
 
 it('reads only the backend of the API servers, by the names of their machines', async () => {

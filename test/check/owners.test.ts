@@ -16,20 +16,20 @@ const taint = (observed, name, key, effect) => {
     spec: { taints: [{ key, effect }] },
   })
 
-  Object.assign(nodeOf(observed, name), { reserved, taints, fenced })
+  Object.assign(findNode(observed, name), { reserved, taints, fenced })
 }
 
-const nodeOf = (observed, name) => observed.nodes.find((node) => node.name === name)
-const podOf = (observed, name) => observed.pods.find((pod) => pod.name === name)
+const findNode = (observed, name) => observed.nodes.find((node) => node.name === name)
+const findPod = (observed, name) => observed.pods.find((pod) => pod.name === name)
 
-const remove = (observed, names) => {
+const removePods = (observed, names) => {
   observed.pods = observed.pods.filter((pod) => !names.test(pod.name))
 }
 
-const pending = (observed, name) =>
-  Object.assign(podOf(observed, name), { ready: false, phase: 'Pending', node: undefined })
+const setPending = (observed, name) =>
+  Object.assign(findPod(observed, name), { ready: false, phase: 'Pending', node: undefined })
 
-const unprobed = (live, node) => {
+const removeProbes = (live, node) => {
   live.probes = live.probes.filter((probe) => probe.node !== node)
 }
 
@@ -38,9 +38,9 @@ const powerOff = (observed, live, name) => {
     observed.machines.find(({ machine }) => machine === name),
     { reachable: false, error: 'no route to host' },
   )
-  nodeOf(observed, name).ready = false
+  findNode(observed, name).ready = false
   for (const pod of observed.pods) if (pod.node === name) pod.ready = false
-  unprobed(live, name)
+  removeProbes(live, name)
   live.nodeServices = live.nodeServices.filter(({ node }) => node !== name)
   live.certificateFiles = live.certificateFiles.filter(({ machine }) => machine !== name)
 }
@@ -56,7 +56,7 @@ const evaluate = (change, cluster = pooled) => {
   }
 }
 
-const member = {
+const extraMember = {
   id: 'f',
   name: 'own',
   peerUrls: ['https://10.99.0.99:2380'],
@@ -64,82 +64,86 @@ const member = {
   isLearner: false,
 }
 
-describe('what an owner may do is no failure', () => {
+describe('a legitimate change by the user fails no check', () => {
   it.each([
     [
       'a worker is drained',
       /^CoreDNS runs on cp-1, so DNS queries would fail while all control planes are down/,
-      (o) => {
-        nodeOf(o, 'w-2').unschedulable = true
-        podOf(o, 'coredns-1').node = 'cp-1'
-        pending(o, 'web-1')
+      (observed) => {
+        findNode(observed, 'w-2').unschedulable = true
+        findPod(observed, 'coredns-1').node = 'cp-1'
+        setPending(observed, 'web-1')
       },
     ],
     [
       'all nodes but one are cordoned',
       /CoreDNS runs only on w-1/,
-      (o) => {
-        for (const node of o.nodes) node.unschedulable = node.name !== 'w-1'
-        pending(o, 'coredns-1')
+      (observed) => {
+        for (const node of observed.nodes) node.unschedulable = node.name !== 'w-1'
+        setPending(observed, 'coredns-1')
       },
     ],
     [
       'a taint keeps the speaker away',
       /^$/,
-      (o) => {
-        taint(o, 'w-2', 'dedicated', 'NoSchedule')
-        remove(o, /speaker-1/)
-        pending(o, 'web-1')
+      (observed) => {
+        taint(observed, 'w-2', 'dedicated', 'NoSchedule')
+        removePods(observed, /speaker-1/)
+        setPending(observed, 'web-1')
       },
     ],
     [
       'all workers evict the test pods',
       /taints of all nodes/,
-      (o, live) => {
-        for (const name of ['w-1', 'w-2']) taint(o, name, 'dedicated', 'NoExecute')
-        remove(o, /probe/)
+      (observed, live) => {
+        for (const name of ['w-1', 'w-2']) taint(observed, name, 'dedicated', 'NoExecute')
+        removePods(observed, /probe/)
         live.probes = []
       },
     ],
     [
       'CoreDNS is scaled down',
       /CoreDNS runs only on w-1/,
-      (o, live) => {
-        remove(o, /coredns-1/)
+      (observed, live) => {
+        removePods(observed, /coredns-1/)
         live.dnsScale = 1
       },
     ],
     [
       'the only replica of CoreDNS runs on a control plane, from which no command moves it',
       /while all control planes are down$/,
-      (o, live) => {
-        remove(o, /coredns-1/)
-        podOf(o, 'coredns-0').node = 'cp-1'
+      (observed, live) => {
+        removePods(observed, /coredns-1/)
+        findPod(observed, 'coredns-0').node = 'cp-1'
         live.dnsScale = 1
       },
     ],
     [
-      'an autoscaler wants more replicas than have a place',
+      'an autoscaler wants more replicas than can be scheduled',
       /^$/,
-      (o, live) => {
-        o.pods.push({ ...podOf(o, 'coredns-1'), name: 'coredns-2' })
-        pending(o, 'coredns-2')
+      (observed, live) => {
+        observed.pods.push({ ...findPod(observed, 'coredns-1'), name: 'coredns-2' })
+        setPending(observed, 'coredns-2')
         live.dnsScale = 3
       },
     ],
     [
       'a replica runs on a node that the file does not name',
       /^$/,
-      (o) => {
-        o.nodes.push({ ...nodeOf(o, 'w-1'), name: 'own', kubeletVersion: 'v1.35.0' })
-        podOf(o, 'coredns-1').node = 'own'
+      (observed) => {
+        observed.nodes.push({
+          ...findNode(observed, 'w-1'),
+          name: 'own',
+          kubeletVersion: 'v1.35.0',
+        })
+        findPod(observed, 'coredns-1').node = 'own'
       },
     ],
     [
-      'evicted pods and broken pods with the same labels lie around',
+      'evicted pods and broken pods with the same labels are left over',
       /^$/,
-      (o) => {
-        const evicted = o.pods.map((pod) => ({
+      (observed) => {
+        const evicted = observed.pods.map((pod) => ({
           ...pod,
           name: `${pod.name}-old`,
           ready: false,
@@ -147,15 +151,19 @@ describe('what an owner may do is no failure', () => {
           reason: 'Evicted',
         }))
 
-        o.pods.unshift(...evicted, { ...podOf(o, 'coredns-0'), name: 'own-dns', ready: false })
+        observed.pods.unshift(...evicted, {
+          ...findPod(observed, 'coredns-0'),
+          name: 'own-dns',
+          ready: false,
+        })
       },
     ],
     [
       'a quota refuses the test pod',
       /refuses the test pod of w-2: exceeded quota/,
-      (o, live) => {
-        remove(o, /probe-1/)
-        unprobed(live, 'w-2')
+      (observed, live) => {
+        removePods(observed, /probe-1/)
+        removeProbes(live, 'w-2')
         live.probeRefusal = 'exceeded quota: none'
       },
     ],
@@ -172,21 +180,22 @@ describe('what an owner may do is no failure', () => {
     [
       'a dead worker is fenced',
       /fenced, and not checked: w-2/,
-      (o, live) => {
-        powerOff(o, live, 'w-2')
-        taint(o, 'w-2', 'node.kubernetes.io/out-of-service', 'NoExecute')
+      (observed, live) => {
+        powerOff(observed, live, 'w-2')
+        taint(observed, 'w-2', 'node.kubernetes.io/out-of-service', 'NoExecute')
       },
     ],
     [
       'etcd has another learner',
       /the learner own/,
-      (o) => o.etcd.map(({ members }) => members.push({ ...member, isLearner: true })),
+      (observed) =>
+        observed.etcd.map(({ members }) => members.push({ ...extraMember, isLearner: true })),
     ],
     [
-      'etcd has another member that answers',
+      'etcd has another member that responds',
       /the member own/,
-      (o, live) => {
-        for (const { members } of o.etcd) members.push(member)
+      (observed, live) => {
+        for (const { members } of observed.etcd) members.push(extraMember)
         live.otherMembers = ['f']
       },
     ],
@@ -195,20 +204,20 @@ describe('what an owner may do is no failure', () => {
   })
 })
 
-describe('it hides no failure', () => {
-  it('of a replica on a node that is open', () => {
-    const { failed } = evaluate((o) => {
-      nodeOf(o, 'cp-1').unschedulable = true
-      podOf(o, 'coredns-1').ready = false
+describe('tolerating such changes hides no failure', () => {
+  it('of a replica on a schedulable node', () => {
+    const { failed } = evaluate((observed) => {
+      findNode(observed, 'cp-1').unschedulable = true
+      findPod(observed, 'coredns-1').ready = false
     })
 
     expect(failed).toEqual(['dns/replicas'])
   })
 
   it('of a replica that could run on a control plane, while the workers are tainted', () => {
-    const { failed } = evaluate((o) => {
-      for (const name of ['w-1', 'w-2']) taint(o, name, 'gpu', 'NoSchedule')
-      pending(o, 'coredns-1')
+    const { failed } = evaluate((observed) => {
+      for (const name of ['w-1', 'w-2']) taint(observed, name, 'gpu', 'NoSchedule')
+      setPending(observed, 'coredns-1')
     })
 
     expect(failed).toEqual(['dns/replicas'])
@@ -224,10 +233,10 @@ describe('it hides no failure', () => {
   })
 
   it.each([[['cp-3']], [['w-1', 'w-2']]])('of the fenced %s', (names) => {
-    const { failed } = evaluate((o, live) => {
+    const { failed } = evaluate((observed, live) => {
       for (const name of names) {
-        powerOff(o, live, name)
-        taint(o, name, 'node.kubernetes.io/out-of-service', 'NoExecute')
+        powerOff(observed, live, name)
+        taint(observed, name, 'node.kubernetes.io/out-of-service', 'NoExecute')
       }
     })
 
@@ -236,14 +245,14 @@ describe('it hides no failure', () => {
 })
 
 describe('a cluster without its dead machines', () => {
-  const without = (cluster, name) => ({
+  const withoutMachine = (cluster, name) => ({
     ...cluster,
     machines: cluster.machines.filter((machine) => machine.name !== name),
   })
 
-  it.each(['w-1', 'w-2'])('holds all checks while the pods of %s are still there', (name) => {
-    const off = (o, live) => powerOff(o, live, name)
-    expect(evaluate(off).failed).toEqual(
+  it.each(['w-1', 'w-2'])('passes all checks while the pods of %s are still there', (name) => {
+    const powerOffWorker = (observed, live) => powerOff(observed, live, name)
+    expect(evaluate(powerOffWorker).failed).toEqual(
       expect.arrayContaining([
         'nodes/ready',
         'dns/replicas',
@@ -251,29 +260,29 @@ describe('a cluster without its dead machines', () => {
         'load-balancer/running',
       ]),
     )
-    expect(evaluate(off, without(pooled, name)).failed).toEqual([])
+    expect(evaluate(powerOffWorker, withoutMachine(pooled, name)).failed).toEqual([])
   })
 
-  it('still misses a dead member of etcd, but not its API server', () => {
+  it('still reports a dead etcd member, but not its API server', () => {
     const { failed } = evaluate(
-      (o, live) => {
-        powerOff(o, live, 'cp-3')
-        for (const backend of o.balancers.flatMap(({ backends }) => backends)) {
+      (observed, live) => {
+        powerOff(observed, live, 'cp-3')
+        for (const backend of observed.balancers.flatMap(({ backends }) => backends)) {
           if (backend.server === 'cp-3') backend.status = 'DOWN'
         }
       },
-      without(pooled, 'cp-3'),
+      withoutMachine(pooled, 'cp-3'),
     )
 
     expect(failed).toEqual(['etcd/members'])
   })
 
-  it('is not asked about them, even if their pods count as ready', async () => {
+  it('does not query them, even if their pods count as ready', async () => {
     const world = await World.start(demo)
     try {
       world.takeDown('w-2')
       const options = {
-        cluster: without(demo, 'w-2'),
+        cluster: withoutMachine(demo, 'w-2'),
         fleet: world.fleet,
         adminTls: world.admin,
         etcdTls: world.admin,
@@ -283,8 +292,12 @@ describe('a cluster without its dead machines', () => {
       expect((await waitForChecks(options, { deadlineMs: neverMs })).ok).toBe(true)
       expect(world.asked.filter((line) => /w-2|probe-1/.test(line))).toEqual([])
 
-      const [whole] = await checkCluster({ ...options, cluster: demo, only: ['nodes/services'] })
-      expect(whole).toMatchObject({ verdict: 'Unknown', machines: ['w-2'] })
+      const [fullClusterResult] = await checkCluster({
+        ...options,
+        cluster: demo,
+        only: ['nodes/services'],
+      })
+      expect(fullClusterResult).toMatchObject({ verdict: 'Unknown', machines: ['w-2'] })
     } finally {
       world.stop()
     }

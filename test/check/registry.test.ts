@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest'
 import type { Check } from '../../src/check/check.js'
 import { checks, listChecks } from '../../src/check/registry.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { codes, getProblemTexts as inWords } from '../../src/model/codes.js'
+import { codes, getProblemTexts } from '../../src/model/codes.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { apiEndpoints } from '../../src/render/endpoint.js'
 import {
-  healthyObserved as anyObserved,
   balancedGuest,
+  healthyObserved as buildHealthyObserved,
   backedUp as demo,
   guest,
   healthyLive,
@@ -18,11 +18,11 @@ import {
 } from './support/healthy.js'
 import { spoilt } from './support/spoilt.js'
 
-const healthyObserved = (cluster: Cluster = demo) => anyObserved(cluster)
+const healthyObserved = (cluster: Cluster = demo) => buildHealthyObserved(cluster)
 const inCloud: Cluster = { ...demo, cloudProvider: 'external' }
 
 /** Checks about a hosted control plane need a hosted cluster. */
-const shapeOf = (id: string): Cluster => {
+const getClusterForCheck = (id: string): Cluster => {
   if (id === 'virtual-ip/other-addresses') return moving
   if (/^virtual-ip\/(quorum|members|unrestricted|encrypted)$/.test(id)) return voting
   if (id === 'nodes/cloud') return inCloud
@@ -31,23 +31,24 @@ const shapeOf = (id: string): Cluster => {
   return id === 'hosted/address' ? balancedGuest : id.startsWith('hosted/') ? guest : demo
 }
 
-const checkOf = (id: string): Check => {
-  const found = checks.find((check) => check.id === id)
-  if (!found) throw new Error(`no claim ${id}`)
-  return found
+const getCheck = (id: string): Check => {
+  const match = checks.find((check) => check.id === id)
+  if (!match) throw new Error(`no check ${id}`)
+  return match
 }
 
 describe('a healthy cluster', () => {
-  it.each(checks.map((check) => [check.id, check] as const))('holds %s', (_, check) => {
-    const shape = shapeOf(check.id)
-    const result = check.evaluate(shape, healthyObserved(shape), healthyLive(shape))
+  it.each(checks.map((check) => [check.id, check] as const))('passes %s', (_, check) => {
+    const cluster = getClusterForCheck(check.id)
+    const result = check.evaluate(cluster, healthyObserved(cluster), healthyLive(cluster))
+
     expect(result).toMatchObject({ id: check.id, claim: check.description, verdict: 'True' })
     expect(result.evidence).not.toBe('')
     expect(result.problem).toBeUndefined()
   })
 
   it('is covered by every check', () => {
-    const shapes = [
+    const clusters = [
       demo,
       { ...demo, addons: {} },
       inCloud,
@@ -59,45 +60,47 @@ describe('a healthy cluster', () => {
     ]
 
     expect(
-      checks.filter((check) => shapes.some((shape) => listChecks(shape).includes(check))),
+      checks.filter((check) => clusters.some((cluster) => listChecks(cluster).includes(check))),
     ).toEqual(checks)
     expect(new Set(checks.map((check) => check.id)).size).toBe(checks.length)
   })
 })
 
 describe('a cluster with a failure', () => {
-  it.each(spoilt.map((one) => [`${one.claim} is ${one.verdict} when ${one.when}`, one] as const))(
-    '%s',
-    (_, { claim, verdict, machine, code, evidence, spoil }) => {
-      const shape = shapeOf(claim)
-      const [observed, live] = [healthyObserved(shape), healthyLive(shape)]
-      spoil(observed, live)
+  it.each(
+    spoilt.map(
+      (failure) =>
+        [`${failure.checkId} is ${failure.verdict} when ${failure.when}`, failure] as const,
+    ),
+  )('%s', (_, { checkId, verdict, machine, code, evidence, inject }) => {
+    const cluster = getClusterForCheck(checkId)
+    const [observed, live] = [healthyObserved(cluster), healthyLive(cluster)]
+    inject(observed, live)
 
-      const result = checkOf(claim).evaluate(shape, observed, live)
-      expect(result.verdict).toBe(verdict)
-      expect(result.problem?.code).toBe(code)
+    const result = getCheck(checkId).evaluate(cluster, observed, live)
+    expect(result.verdict).toBe(verdict)
+    expect(result.problem?.code).toBe(code)
 
-      if (machine) expect(result.machine).toBe(machine)
-      if (evidence) expect(result.evidence).toMatch(evidence)
+    if (machine) expect(result.machine).toBe(machine)
+    if (evidence) expect(result.evidence).toMatch(evidence)
 
-      const words = inWords(result.problem ?? { code: '', severity: 'error', data: {} })
-      expect(words.exit).toBe(4)
-      // Placeholders without a value would appear in the terminal.
-      expect(`${words.message} ${words.remedy}`).not.toMatch(/\{\w+\}/)
-    },
-  )
+    const texts = getProblemTexts(result.problem ?? { code: '', severity: 'error', data: {} })
+    expect(texts.exit).toBe(4)
+    // Placeholders without a value would appear in the terminal.
+    expect(`${texts.message} ${texts.remedy}`).not.toMatch(/\{\w+\}/)
+  })
 
   it('has a test case with False and one with Unknown for every check', () => {
     for (const verdict of ['False', 'Unknown'] as const) {
       const covered = new Set(
-        spoilt.filter((one) => one.verdict === verdict).map((one) => one.claim),
+        spoilt.filter((failure) => failure.verdict === verdict).map((failure) => failure.checkId),
       )
       expect(checks.map((check) => check.id).filter((id) => !covered.has(id))).toEqual([])
     }
   })
 
   it('uses every code of this area, and no others', () => {
-    const used = new Set(spoilt.map((one) => one.code))
+    const used = new Set(spoilt.map((failure) => failure.code))
     expect(
       Object.keys(codes)
         .filter((code) => code.startsWith('Q5'))
@@ -108,21 +111,22 @@ describe('a cluster with a failure', () => {
   it('warns about a certificate that expires soon, and fails for an expired one', () => {
     const live = healthyLive(demo)
 
-    const severity = (notAfter: string) => {
+    const getSeverity = (notAfter: string) => {
       for (const certificate of live.certificates ?? []) {
         certificate.notAfterMs = Date.parse(notAfter)
       }
-      return checkOf('certificates/valid').evaluate(demo, healthyObserved(), live).problem?.severity
+      return getCheck('certificates/valid').evaluate(demo, healthyObserved(), live).problem
+        ?.severity
     }
 
-    expect(severity('2026-12-01T00:00:00Z')).toBe('warning')
-    expect(severity('2026-11-20T00:00:00Z')).toBe('error')
+    expect(getSeverity('2026-12-01T00:00:00Z')).toBe('warning')
+    expect(getSeverity('2026-11-20T00:00:00Z')).toBe('error')
   })
 
-  it('asks for no renewal of certificates that end with their CA, and lets the change begin that replaces it', () => {
+  it('asks for no renewal of certificates that expire with their CA, so that a CA rotation can start', () => {
     const live = healthyLive(demo)
 
-    const verdicts = (notAfter: string) => {
+    const getVerdicts = (notAfter: string) => {
       for (const certificate of live.certificates ?? []) {
         Object.assign(certificate, { notAfterMs: Date.parse(notAfter), expiresWithCA: true })
       }
@@ -130,15 +134,15 @@ describe('a cluster with a failure', () => {
 
       const names = ['valid', 'files', 'authorities']
       return names.map(
-        (name) => checkOf(`certificates/${name}`).evaluate(demo, healthyObserved(), live).verdict,
+        (name) => getCheck(`certificates/${name}`).evaluate(demo, healthyObserved(), live).verdict,
       )
     }
 
-    expect(verdicts('2026-12-01T00:00:00Z')).toEqual(['True', 'True', 'False'])
-    expect(verdicts('2026-11-20T00:00:00Z')).toEqual(['False', 'False', 'False'])
+    expect(getVerdicts('2026-12-01T00:00:00Z')).toEqual(['True', 'True', 'False'])
+    expect(getVerdicts('2026-11-20T00:00:00Z')).toEqual(['False', 'False', 'False'])
   })
 
-  it('does not hold the members in the file responsible for the learner of a machine that leaves', () => {
+  it('does not report the declared members as failed because of the learner of a leaving machine', () => {
     const observed = healthyObserved()
     const learner = {
       id: 'f',
@@ -148,11 +152,11 @@ describe('a cluster with a failure', () => {
       isLearner: true,
     }
 
-    for (const one of observed.etcd) one.members?.push(learner)
-    const verdictOf = (id: string) =>
-      checkOf(id).evaluate(demo, observed, healthyLive(demo)).verdict
+    for (const member of observed.etcd) member.members?.push(learner)
+    const getVerdict = (id: string) =>
+      getCheck(id).evaluate(demo, observed, healthyLive(demo)).verdict
 
-    expect([verdictOf('etcd/voting'), verdictOf('etcd/members')]).toEqual(['True', 'True'])
+    expect([getVerdict('etcd/voting'), getVerdict('etcd/members')]).toEqual(['True', 'True'])
   })
 
   it('corrects the age of a lease with the clock of its holder', () => {
@@ -164,7 +168,7 @@ describe('a cluster with a failure', () => {
     // Its clock is 20 s behind, so a lease that was just renewed appears to be 20 s old.
     holder.clockSkewMs = -20_000
     lease.renewAgeMs = 20_300
-    expect(checkOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo)).verdict).toBe(
+    expect(getCheck('leases/scheduler').evaluate(demo, observed, healthyLive(demo)).verdict).toBe(
       'True',
     )
   })
@@ -173,7 +177,7 @@ describe('a cluster with a failure', () => {
     const observed = healthyObserved()
     const holder = observed.machines.find((machine) => machine.machine === 'cp-1')
     const lease = observed.leases.find((candidate) => candidate.name === 'kube-scheduler')
-    const evaluate = () => checkOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo))
+    const evaluate = () => getCheck('leases/scheduler').evaluate(demo, observed, healthyLive(demo))
     Object.assign(holder, { hostname: 'db7', clockSkewMs: -20_000 })
     Object.assign(lease, { holder: 'db7_1', renewAgeMs: 20_300 })
 
@@ -189,7 +193,7 @@ describe('a check without observations', () => {
     for (const check of checks) {
       expect([
         check.id,
-        check.evaluate(shapeOf(check.id), emptyObserved('demo'), {}).verdict,
+        check.evaluate(getClusterForCheck(check.id), emptyObserved('demo'), {}).verdict,
       ]).not.toEqual([check.id, 'True'])
     }
   })
@@ -197,9 +201,12 @@ describe('a check without observations', () => {
   it('is Unknown if one of its parts could not be observed', () => {
     for (const check of checks) {
       for (const part of check.needs) {
-        const shape = shapeOf(check.id)
-        const observed = { ...healthyObserved(shape), unseen: { [part]: 'no API server answers' } }
-        const result = check.evaluate(shape, observed, healthyLive(shape))
+        const cluster = getClusterForCheck(check.id)
+        const observed = {
+          ...healthyObserved(cluster),
+          unseen: { [part]: 'no API server answers' },
+        }
+        const result = check.evaluate(cluster, observed, healthyLive(cluster))
         expect(result).toMatchObject({
           verdict: 'Unknown',
           evidence: 'no API server answers',
@@ -210,13 +217,16 @@ describe('a check without observations', () => {
   })
 
   /**
-   * All paths of objects and records. Content of nested lists of plain texts is a fact of its own
-   * and is not removed.
+   * The paths of all properties, at any depth. A list of strings is a single fact, so its items are
+   * not removed one by one.
    */
-  const removable = (value: unknown, path: (string | number)[] = []): (string | number)[][] => {
+  const listRemovablePaths = (
+    value: unknown,
+    path: (string | number)[] = [],
+  ): (string | number)[][] => {
     if (Array.isArray(value)) {
-      return value.flatMap((one, index) =>
-        typeof one === 'object' && one !== null ? removable(one, [...path, index]) : [],
+      return value.flatMap((item, index) =>
+        typeof item === 'object' && item !== null ? listRemovablePaths(item, [...path, index]) : [],
       )
     }
 
@@ -224,12 +234,12 @@ describe('a check without observations', () => {
 
     return Object.entries(value).flatMap(([key, inner]) => [
       [...path, key],
-      ...removable(inner, [...path, key]),
+      ...listRemovablePaths(inner, [...path, key]),
     ])
   }
 
   /** Fields whose absence means that something was observed. */
-  const saysUnseen = (path: (string | number)[]): boolean =>
+  const marksUnobserved = (path: (string | number)[]): boolean =>
     path.includes('unseen') || (path.includes('balancers') && path.at(-1) === 'reachable')
 
   /**
@@ -237,13 +247,13 @@ describe('a check without observations', () => {
    * would take most of the time.
    */
   const remove = (root: unknown, path: (string | number)[]): (() => void) => {
-    let at = root as Record<string | number, unknown> | undefined
+    let current = root as Record<string | number, unknown> | undefined
     for (const key of path.slice(0, -1)) {
-      at = at?.[key] as Record<string | number, unknown> | undefined
+      current = current?.[key] as Record<string | number, unknown> | undefined
     }
 
     const last = path.at(-1) ?? ''
-    const parent = at
+    const parent = current
     if (typeof parent !== 'object' || parent === null || !(last in parent)) return () => {}
 
     const value = parent[last]
@@ -253,26 +263,28 @@ describe('a check without observations', () => {
     }
   }
 
-  it.each(spoilt.map((one) => [`${one.claim}: ${one.when}`, one] as const))(
+  it.each(spoilt.map((failure) => [`${failure.checkId}: ${failure.when}`, failure] as const))(
     'missing facts never make it True: %s',
-    (_, { claim, spoil }) => {
-      const shape = shapeOf(claim)
-      const world = { observed: healthyObserved(shape), live: healthyLive(shape) }
-      spoil(world.observed, world.live)
+    (_, { checkId, inject }) => {
+      const cluster = getClusterForCheck(checkId)
+      const world = { observed: healthyObserved(cluster), live: healthyLive(cluster) }
+      inject(world.observed, world.live)
 
-      const paths = removable(world).filter((path) => path.length > 1 && !saysUnseen(path))
+      const paths = listRemovablePaths(world).filter(
+        (path) => path.length > 1 && !marksUnobserved(path),
+      )
 
       const isTrueWithout = (missing: (string | number)[][]): boolean => {
-        const restore = missing.map((path) => remove(world, path)).reverse()
-        const { verdict } = checkOf(claim).evaluate(shape, world.observed, world.live)
-        for (const one of restore) one()
+        const undoSteps = missing.map((path) => remove(world, path)).reverse()
+        const { verdict } = getCheck(checkId).evaluate(cluster, world.observed, world.live)
+        for (const undo of undoSteps) undo()
         return verdict === 'True'
       }
 
       fc.assert(
         fc.property(
           fc.uniqueArray(fc.nat({ max: paths.length - 1 }), { maxLength: 12 }),
-          (chosen) => !isTrueWithout(chosen.map((index) => paths[index] ?? [])),
+          (indexes) => !isTrueWithout(indexes.map((index) => paths[index] ?? [])),
         ),
         { numRuns: 50 },
       )
@@ -283,52 +295,67 @@ describe('a check without observations', () => {
   )
 })
 
-describe('other shapes of clusters', () => {
+describe('other cluster topologies', () => {
   const { loadBalancer: _, ...withoutPool } = demo
-  const bare = (change: Partial<Cluster>): Cluster => ({ ...withoutPool, ...change })
-  const ids = (cluster: Cluster) => listChecks(cluster).map((check) => check.id)
+  const buildCluster = (change: Partial<Cluster>): Cluster => ({ ...withoutPool, ...change })
+  const listCheckIds = (cluster: Cluster) => listChecks(cluster).map((check) => check.id)
 
   it('do not check a virtual IP that does not exist', () => {
-    expect(ids(bare({ balancer: 'external' }))).not.toContain('virtual-ip/one-holder')
-    expect(ids(bare({ balancer: 'external' }))).toContain('endpoint/answers')
-    expect(ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('balancer/'))).toEqual(
-      [],
+    expect(listCheckIds(buildCluster({ balancer: 'external' }))).not.toContain(
+      'virtual-ip/one-holder',
     )
-    expect(ids(bare({ balancer: 'node-local' }))).toContain('balancer/backends')
-    expect(ids(bare({})).filter((id) => id.startsWith('endpoint/'))).toEqual([
+    expect(listCheckIds(buildCluster({ balancer: 'external' }))).toContain('endpoint/answers')
+    expect(
+      listCheckIds(buildCluster({ balancer: 'external' })).filter((id) =>
+        id.startsWith('balancer/'),
+      ),
+    ).toEqual([])
+    expect(listCheckIds(buildCluster({ balancer: 'node-local' }))).toContain('balancer/backends')
+    expect(listCheckIds(buildCluster({})).filter((id) => id.startsWith('endpoint/'))).toEqual([
       'endpoint/answers',
       'endpoint/from-pods',
     ])
-    expect(ids(bare({ balancer: 'node-local' }))).toContain('endpoint/from-nodes')
+    expect(listCheckIds(buildCluster({ balancer: 'node-local' }))).toContain('endpoint/from-nodes')
     expect(
-      ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('endpoint/')),
+      listCheckIds(buildCluster({ balancer: 'external' })).filter((id) =>
+        id.startsWith('endpoint/'),
+      ),
     ).toHaveLength(4)
   })
 
   it('send pods to the balancer, including the one on their node', () => {
-    const told = (cluster: Cluster, apiAddresses: string[]) =>
-      checkOf('endpoint/from-pods').evaluate(cluster, healthyObserved(cluster), {
+    const getVerdict = (cluster: Cluster, apiAddresses: string[]) =>
+      getCheck('endpoint/from-pods').evaluate(cluster, healthyObserved(cluster), {
         ...healthyLive(cluster),
         apiAddresses,
       }).verdict
 
-    const each = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
-    expect([told(demo, ['10.99.0.10']), told(demo, each)]).toEqual(['True', 'False'])
-
-    const local = bare({ balancer: 'node-local' })
-    expect([told(local, ['192.0.2.1']), told(local, ['10.99.0.10']), told(local, each)]).toEqual([
+    const serverAddresses = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
+    expect([getVerdict(demo, ['10.99.0.10']), getVerdict(demo, serverAddresses)]).toEqual([
       'True',
-      'False',
       'False',
     ])
 
-    const alone = { ...local, machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)) }
-    expect([told(alone, ['10.99.0.21']), told(alone, ['192.0.2.1'])]).toEqual(['True', 'False'])
+    const local = buildCluster({ balancer: 'node-local' })
+    expect([
+      getVerdict(local, ['192.0.2.1']),
+      getVerdict(local, ['10.99.0.10']),
+      getVerdict(local, serverAddresses),
+    ]).toEqual(['True', 'False', 'False'])
+
+    const singleControlPlane = {
+      ...local,
+      machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)),
+    }
+    expect([
+      getVerdict(singleControlPlane, ['10.99.0.21']),
+      getVerdict(singleControlPlane, ['192.0.2.1']),
+    ]).toEqual(['True', 'False'])
   })
 
   it('check the API servers where they run', () => {
-    expect(ids(guest).filter((id) => /^(control-plane|virtual-ip)/.test(id))).toEqual([])
-    expect(ids(guest)).toEqual(
+    expect(listCheckIds(guest).filter((id) => /^(control-plane|virtual-ip)/.test(id))).toEqual([])
+    expect(listCheckIds(guest)).toEqual(
       expect.arrayContaining([
         'hosted/replicas',
         'hosted/reached',
@@ -336,89 +363,100 @@ describe('other shapes of clusters', () => {
         'certificates/names',
       ]),
     )
-    expect(ids(guest)).not.toContain('hosted/address')
-    expect(ids(balancedGuest)).toContain('hosted/address')
-    expect(ids(demo).filter((id) => id.startsWith('hosted/'))).toEqual([])
+    expect(listCheckIds(guest)).not.toContain('hosted/address')
+    expect(listCheckIds(balancedGuest)).toContain('hosted/address')
+    expect(listCheckIds(demo).filter((id) => id.startsWith('hosted/'))).toEqual([])
   })
 
   it('are healthy with a hosted control plane whose host cluster has nodes without an API server', () => {
-    for (const shape of [guest, balancedGuest]) {
-      const observed = healthyObserved(shape)
-      observed.etcd = observed.etcd.map((one) => ({ ...one, leaderId: one.memberId ?? '' }))
+    for (const cluster of [guest, balancedGuest]) {
+      const observed = healthyObserved(cluster)
+      observed.etcd = observed.etcd.map((member) => ({
+        ...member,
+        leaderId: member.memberId ?? '',
+      }))
       observed.balancers = ['g-1', 'g-2'].map((name) => ({
         machine: name,
         running: true,
         configSum: 'f'.repeat(64),
-        backends: apiEndpoints(shape).map((door) => {
-          const open = observed.apiServers.some((server) => server.machine === door.name)
+        backends: apiEndpoints(cluster).map((apiEndpoint) => {
+          const hasApiServer = observed.apiServers.some(
+            (server) => server.machine === apiEndpoint.name,
+          )
           return {
             backend: 'apiservers',
-            server: door.name,
-            status: open ? 'UP' : 'DOWN',
-            checkStatus: open ? 'L7OK' : 'L4TOUT',
+            server: apiEndpoint.name,
+            status: hasApiServer ? 'UP' : 'DOWN',
+            checkStatus: hasApiServer ? 'L7OK' : 'L4TOUT',
           }
         }),
       }))
 
-      const live = healthyLive(shape)
+      const live = healthyLive(cluster)
       live.certificates = observed.apiServers.map(({ machine }) => {
-        const door = apiEndpoints(shape).find((endpoint) => endpoint.name === machine)
+        const apiEndpoint = apiEndpoints(cluster).find((endpoint) => endpoint.name === machine)
         return {
           machine,
           notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
           expiresWithCA: false,
-          names: [shape.endpoint.address, door?.address ?? ''],
+          names: [cluster.endpoint.address, apiEndpoint?.address ?? ''],
         }
       })
 
-      const results = listChecks(shape).map((check) => check.evaluate(shape, observed, live))
+      const results = listChecks(cluster).map((check) => check.evaluate(cluster, observed, live))
       expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
 
       // With one more endpoint down, an API server is missing.
       for (const balancer of observed.balancers) {
         Object.assign(balancer.backends.at(-1) ?? {}, { status: 'DOWN' })
       }
-      expect(checkOf('balancer/backends').evaluate(shape, observed, live).verdict).toBe('False')
+      expect(getCheck('balancer/backends').evaluate(cluster, observed, live).verdict).toBe('False')
     }
   })
 
   it('check an address pool only if there is one', () => {
-    expect(ids(bare({})).filter((id) => id.startsWith('load-balancer/'))).toEqual([])
+    expect(listCheckIds(buildCluster({})).filter((id) => id.startsWith('load-balancer/'))).toEqual(
+      [],
+    )
   })
 
-  it('skip checks that nginx cannot answer', () => {
-    expect(ids(bare({ balancer: 'nginx-keepalived' }))).toContain('balancer/running')
-    expect(ids(bare({ balancer: 'nginx-keepalived' }))).not.toContain('balancer/backends')
+  it('skip checks for which nginx provides no data', () => {
+    expect(listCheckIds(buildCluster({ balancer: 'nginx-keepalived' }))).toContain(
+      'balancer/running',
+    )
+    expect(listCheckIds(buildCluster({ balancer: 'nginx-keepalived' }))).not.toContain(
+      'balancer/backends',
+    )
   })
 
   it('are healthy with a single machine', () => {
-    const all = {
+    const machine = {
       name: 'cp-1',
       address: '10.99.0.21',
       roles: ['control-plane', 'etcd', 'worker'] as const,
     }
 
-    const single = bare({
+    const single = buildCluster({
       balancer: 'external',
       dns: { replicas: 1 },
       endpoint: { address: '10.99.0.21', port: 6443 },
-      machines: [{ ...all, roles: [...all.roles] }],
+      machines: [{ ...machine, roles: [...machine.roles] }],
     })
 
     const observed = healthyObserved(single)
-    observed.etcd = observed.etcd.map((one) => ({ ...one, leaderId: 'aaa1' }))
+    observed.etcd = observed.etcd.map((member) => ({ ...member, leaderId: 'aaa1' }))
 
     const results = listChecks(single).map((check) =>
       check.evaluate(single, observed, healthyLive(single)),
     )
     expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
-    expect(ids(single)).not.toContain('workload/pods')
-    expect(ids(single)).not.toContain('nodes/zones')
+    expect(listCheckIds(single)).not.toContain('workload/pods')
+    expect(listCheckIds(single)).not.toContain('nodes/zones')
   })
 
   it("are healthy with the user's own etcd", () => {
     const endpoints = ['https://10.99.0.41:2379', 'https://10.99.0.42:2379']
-    const external = bare({
+    const external = buildCluster({
       etcd: { external: { endpoints, caFile: '', certFile: '', keyFile: '' } },
     })
     const observed = healthyObserved()
@@ -428,8 +466,8 @@ describe('other shapes of clusters', () => {
       machine: new URL(text).host,
     }))
 
-    expect(checkOf('etcd/members').evaluate(external, observed).verdict).toBe('True')
-    expect(checkOf('etcd/one-leader').evaluate(external, observed).verdict).toBe('True')
+    expect(getCheck('etcd/members').evaluate(external, observed).verdict).toBe('True')
+    expect(getCheck('etcd/one-leader').evaluate(external, observed).verdict).toBe('True')
   })
 })
 
@@ -437,12 +475,17 @@ describe('a balancer that does not hairpin', () => {
   it('is distinguished from one that is down', () => {
     const external: Cluster = { ...demo, balancer: 'external' }
     const live = healthyLive(external)
-    const first = live.entries?.[0]
-    if (!first) throw new Error('missing')
+    const route = live.entries?.[0]
+    if (!route) throw new Error('missing')
 
-    Object.assign(first, { failed: 3, servers: ['cp-2', 'cp-3'], error: 'Connection timed out' })
-    const seen = checkOf('endpoint/from-nodes').evaluate(external, healthyObserved(external), live)
-    expect(seen).toMatchObject({ verdict: 'False', machine: 'cp-1', problem: { code: 'Q5405' } })
-    expect(seen.evidence).toMatch(/3 of 8 connections failed.*hairpin/)
+    Object.assign(route, { failed: 3, servers: ['cp-2', 'cp-3'], error: 'Connection timed out' })
+    const result = getCheck('endpoint/from-nodes').evaluate(
+      external,
+      healthyObserved(external),
+      live,
+    )
+
+    expect(result).toMatchObject({ verdict: 'False', machine: 'cp-1', problem: { code: 'Q5405' } })
+    expect(result.evidence).toMatch(/3 of 8 connections failed.*hairpin/)
   })
 })

@@ -15,24 +15,26 @@ beforeEach(async () => {
 
 afterEach(() => world.stop())
 
-const context = (rest: { signal?: AbortSignal; only?: string[]; deadlineMs?: number } = {}) => ({
+const context = (
+  overrides: { signal?: AbortSignal; only?: string[]; deadlineMs?: number } = {},
+) => ({
   cluster: demo,
   fleet: world.fleet,
   adminTls: world.admin,
   etcdTls: world.admin,
   deadlineMs: neverMs,
-  ...rest,
+  ...overrides,
 })
 
 const watch = async (
   options: Partial<WaitOptions> = {},
-  rest: Parameters<typeof context>[0] = {},
+  overrides: Parameters<typeof context>[0] = {},
 ) => {
   const changes: CheckResult[] = []
-  const result = await waitForChecks(context(rest), {
+  const result = await waitForChecks(context(overrides), {
     deadlineMs: neverMs,
     everyMs: 50,
-    onChange: (one) => changes.push(one),
+    onChange: (change) => changes.push(change),
     ...options,
   })
 
@@ -44,58 +46,60 @@ const watch = async (
  * it forward and lets it run.
  */
 const stopClock = () => {
-  const real = performance.now.bind(performance)
-  const stoppedMs = real()
-  const now = vi.spyOn(performance, 'now').mockReturnValue(stoppedMs)
-  onTestFinished(() => now.mockRestore())
+  const realNow = performance.now.bind(performance)
+  const stoppedMs = realNow()
+  const nowSpy = vi.spyOn(performance, 'now').mockReturnValue(stoppedMs)
+  onTestFinished(() => nowSpy.mockRestore())
 
   return {
-    skip: (ms: number) => void now.mockImplementation(() => real() + ms),
-    /** Sets it forward after the current look has ended. It goes on standing still. */
-    step: (ms: number) => void setImmediate(() => now.mockReturnValue(performance.now() + ms)),
+    skip: (ms: number) => void nowSpy.mockImplementation(() => realNow() + ms),
+    /** Advances the clock after the current poll. The clock stays stopped. */
+    step: (ms: number) => void setImmediate(() => nowSpy.mockReturnValue(performance.now() + ms)),
   }
 }
 
 /** Starts a wait. `latest` has the last reported result of each check. */
-const follow = () => {
+const startWait = () => {
   const latest = new Map<string, CheckResult>()
   const changes: CheckResult[] = []
 
-  const onChange = (one: CheckResult): void => {
-    latest.set(one.id, one)
-    changes.push(one)
+  const onChange = (result: CheckResult): void => {
+    latest.set(result.id, result)
+    changes.push(result)
   }
 
-  const reaches = (verdict: string, ...ids: string[]) =>
+  const waitForVerdict = (verdict: string, ...ids: string[]) =>
     expect.poll(() => ids.filter((id) => latest.get(id)?.verdict !== verdict)).toEqual([])
 
-  return { waiting: watch({ onChange }), changes, reaches }
+  return { waiting: watch({ onChange }), changes, reaches: waitForVerdict }
 }
 
 /** The checks that need one of these parts, without those that wait for the nodes. */
-const checksOn = (...parts: string[]): string[] => {
-  const all = listRequiredChecks(demo)
-  const waits = (id: string): boolean =>
-    id === 'nodes/ready' || all.some((one) => one.id === id && one.after.some(waits))
+const listChecksUsing = (...parts: string[]): string[] => {
+  const requiredChecks = listRequiredChecks(demo)
+  const dependsOnNodes = (id: string): boolean =>
+    id === 'nodes/ready' ||
+    requiredChecks.some((check) => check.id === id && check.after.some(dependsOnNodes))
 
-  return all
+  return requiredChecks
     .filter(
       ({ id, needs, uses }) =>
-        !waits(id) && [...needs, ...uses].some((part) => parts.includes(part)),
+        !dependsOnNodes(id) && [...needs, ...uses].some((part) => parts.includes(part)),
     )
     .map(({ id }) => id)
 }
 
-describe('a check', () => {
-  it('holds every check of a healthy cluster', async () => {
+describe('checking a cluster', () => {
+  it('passes every check of a healthy cluster', async () => {
     const results = await checkCluster(context())
+
     expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
     expect(results.map((result) => result.id)).toEqual(listChecks(demo).map((check) => check.id))
   })
 
   it('evaluates only the selected checks', async () => {
     const ids = (await checkCluster(context({ only: ['nodes', 'etcd/members'] }))).map(
-      (one) => one.id,
+      (result) => result.id,
     )
     expect(ids).toEqual([
       'etcd/members',
@@ -111,7 +115,10 @@ describe('a check', () => {
 
   it('distinguishes False and Unknown', async () => {
     world.takeDown('10.99.0.23', 'cp-3', 'lb-2')
-    const verdicts = new Map((await checkCluster(context())).map((one) => [one.id, one.verdict]))
+    const verdicts = new Map(
+      (await checkCluster(context())).map((result) => [result.id, result.verdict]),
+    )
+
     expect(Object.fromEntries([...verdicts].filter(([, verdict]) => verdict === 'False'))).toEqual({
       'machines/reachable': 'False',
       'etcd/members': 'False',
@@ -121,24 +128,28 @@ describe('a check', () => {
     expect(verdicts.get('nodes/ready')).toBe('True')
   })
 
-  it('checks failed checks twice and shows the second result', async () => {
+  it('runs failed checks twice and shows the second result', async () => {
     world.takeDown('10.99.0.21', '10.99.0.23')
     setTimeout(() => world.down.delete('10.99.0.21'), 300)
 
-    const open = (await checkUntilStable(context())).filter((one) => one.verdict !== 'True')
-    expect(open.map((one) => one.id)).toContain('control-plane/ready')
-    expect(open.map((one) => one.evidence).join()).not.toContain('cp-1')
-    expect(open.map((one) => one.evidence).join()).toContain('cp-3')
+    const failures = (await checkUntilStable(context())).filter(
+      (result) => result.verdict !== 'True',
+    )
+    expect(failures.map((result) => result.id)).toContain('control-plane/ready')
+    expect(failures.map((result) => result.evidence).join()).not.toContain('cp-1')
+    expect(failures.map((result) => result.evidence).join()).toContain('cp-3')
 
     world.down.clear()
-    expect((await checkUntilStable(context())).every((one) => one.verdict === 'True')).toBe(true)
+    expect((await checkUntilStable(context())).every((result) => result.verdict === 'True')).toBe(
+      true,
+    )
 
     world.takeDown('10.99.0.23')
-    const asked = checkUntilStable(context({ signal: AbortSignal.timeout(700) }))
-    await expect(asked).rejects.toThrow(/timeout|aborted/i)
+    const abortedRun = checkUntilStable(context({ signal: AbortSignal.timeout(700) }))
+    await expect(abortedRun).rejects.toThrow(/timeout|aborted/i)
   })
 
-  const leasesAged = (renewAgeMs: number) => {
+  const setLeaseAge = (renewAgeMs: number) => {
     world.observed.leases = world.observed.leases.map((lease) => ({
       ...lease,
       durationMs: 4000,
@@ -147,70 +158,77 @@ describe('a check', () => {
   }
 
   it('waits for the next holder of a lease that has just expired', async () => {
-    leasesAged(5000)
-    setTimeout(() => leasesAged(0), 3000)
+    setLeaseAge(5000)
+    setTimeout(() => setLeaseAge(0), 3000)
+
     expect(
       (await checkUntilStable(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
     ).toEqual(['True', 'True'])
   })
 
   it('reports a lease that nobody takes over', async () => {
-    leasesAged(12_000)
+    setLeaseAge(12_000)
+
     expect(
       (await checkUntilStable(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
     ).toEqual(['False', 'False'])
   })
 
   /**
-   * Each look finds the next of these machines down. Returns the evidence of what fails, and the
-   * number of looks.
+   * Each poll finds the next of these machines down. Returns the evidence of what fails, and the
+   * number of polls.
    */
   const confirmWith = async (...addresses: string[]) => {
-    let looks = 0
+    let polls = 0
 
-    const next = (): void => {
+    const takeDownNext = (): void => {
       world.down.clear()
-      world.takeDown(...addresses.slice(looks, ++looks))
+      world.takeDown(...addresses.slice(polls, ++polls))
     }
 
     const check = listChecks(demo).find(({ id }) => id === 'control-plane/ready')
     const { evaluate } = check
     const spy = vi.spyOn(check, 'evaluate').mockImplementation((...args) => {
-      next()
+      takeDownNext()
       return evaluate(...args)
     })
 
     onTestFinished(() => spy.mockRestore())
-    next()
+    takeDownNext()
 
     const [{ verdict, evidence }] = await checkUntilStable(
       context({ only: ['control-plane/ready'] }),
     )
-    return { verdict, evidence, looks: looks - 1 }
+    return { verdict, evidence, polls: polls - 1 }
   }
 
   it('does not report machines that each miss one check', async () => {
     expect(await confirmWith('10.99.0.21', '10.99.0.22')).toMatchObject({
       verdict: 'True',
-      looks: 3,
+      polls: 3,
     })
   })
 
   it('reports a machine that fails twice in a row without a further check', async () => {
-    const found = await confirmWith('10.99.0.21', '10.99.0.22', '10.99.0.22')
-    expect(found).toEqual({ verdict: 'False', evidence: expect.stringContaining('cp-2'), looks: 3 })
+    const result = await confirmWith('10.99.0.21', '10.99.0.22', '10.99.0.22')
+    expect(result).toEqual({
+      verdict: 'False',
+      evidence: expect.stringContaining('cp-2'),
+      polls: 3,
+    })
   })
 
-  it('reports failures that go on changing', async () => {
+  it('reports failures that keep changing', async () => {
     expect(
       await confirmWith(...[21, 22, 23, 21, 22].map((last) => `10.99.0.${last}`)),
-    ).toMatchObject({ verdict: 'False', looks: 4 })
+    ).toMatchObject({ verdict: 'False', polls: 4 })
   })
 })
 
 describe('waiting', () => {
-  it('ends at once if everything holds, and reports each check once', async () => {
+  it('ends at once if all checks pass, and reports each check once', async () => {
     const { ok, results, changes } = await watch()
+
     expect(ok).toBe(true)
     expect(results.every((result) => result.verdict === 'True')).toBe(true)
     expect(changes.map((change) => change.id).sort()).toEqual(
@@ -219,15 +237,15 @@ describe('waiting', () => {
   })
 
   it('reports the progress of a starting cluster', async () => {
-    world.darken()
+    world.takeDownControlPlane()
     for (const node of world.observed.nodes) node.ready = false
     for (const pod of world.observed.pods) pod.ready = false
 
     const { backends } = world.observed.balancers[0] ?? { backends: [] }
     for (const backend of backends) if (backend.status === 'UP') backend.status = 'DOWN'
 
-    const { waiting, changes, reaches } = follow()
-    await reaches('False', 'control-plane/ready')
+    const { waiting, changes, reaches: waitForVerdict } = startWait()
+    await waitForVerdict('False', 'control-plane/ready')
     for (const address of ['10.99.0.21', '10.99.0.22']) {
       const before = changes.length
       world.down.delete(address)
@@ -237,11 +255,11 @@ describe('waiting', () => {
     }
 
     world.down.clear()
-    await reaches('True', 'control-plane/ready')
+    await waitForVerdict('True', 'control-plane/ready')
     for (const backend of backends) if (backend.status === 'DOWN') backend.status = 'UP'
-    await reaches('False', 'nodes/ready')
+    await waitForVerdict('False', 'nodes/ready')
     for (const node of world.observed.nodes) node.ready = true
-    await reaches('False', 'workload/ready')
+    await waitForVerdict('False', 'workload/ready')
     for (const pod of world.observed.pods) pod.ready = true
 
     const { ok } = await waiting
@@ -267,41 +285,42 @@ describe('waiting', () => {
     }
   })
 
-  it('does not repeat checks that already hold', async () => {
+  it('does not repeat checks that already pass', async () => {
     for (const node of world.observed.nodes) node.ready = false
-    const count = (end: string) => world.asked.filter((one) => one.endsWith(end)).length
+    const count = (suffix: string) =>
+      world.asked.filter((request) => request.endsWith(suffix)).length
     const counts = () =>
       ['machine cp-1', '10.99.0.21 /v3/cluster/member/list', 'balancer lb-1'].map(count)
 
     const clock = stopClock()
-    const { waiting, reaches } = follow()
-    await reaches('True', ...checksOn('machines', 'etcd', 'etcd-hash', 'balancers'))
+    const { waiting, reaches: waitForVerdict } = startWait()
+    await waitForVerdict('True', ...listChecksUsing('machines', 'etcd', 'etcd-hash', 'balancers'))
 
-    const first = counts()
-    expect(first).not.toContain(0)
+    const initialCounts = counts()
+    expect(initialCounts).not.toContain(0)
 
     clock.skip(2000)
     await expect.poll(() => count('/api/v1/nodes')).toBeGreaterThan(10)
-    expect(counts()).toEqual(first)
+    expect(counts()).toEqual(initialCounts)
 
     for (const node of world.observed.nodes) node.ready = true
     expect((await waiting).ok).toBe(true)
     // At the end, old results are confirmed, unless they cannot change.
-    expect(counts().map((times, i) => times > first[i])).toEqual([false, true, true])
+    expect(counts().map((times, i) => times > initialCounts[i])).toEqual([false, true, true])
   })
 
   it('detects a check that becomes false while others are awaited', async () => {
     for (const node of world.observed.nodes) node.ready = false
     const etcd = world.observed.etcd[1]
     const clock = stopClock()
-    const { waiting, changes, reaches } = follow()
-    await reaches('True', ...checksOn('etcd', 'etcd-hash'))
+    const { waiting, changes, reaches: waitForVerdict } = startWait()
+    await waitForVerdict('True', ...listChecksUsing('etcd', 'etcd-hash'))
     etcd?.alarms?.push({ memberId: 'aaa2', alarm: 'NOSPACE' })
 
     // A result counts for 1.5 s.
     clock.skip(2000)
     for (const node of world.observed.nodes) node.ready = true
-    await reaches('False', 'etcd/no-alarm')
+    await waitForVerdict('False', 'etcd/no-alarm')
     if (etcd) etcd.alarms = []
 
     expect((await waiting).ok).toBe(true)
@@ -310,7 +329,7 @@ describe('waiting', () => {
     ).toEqual(['True', 'False', 'True'])
   })
 
-  it('ends with a failure that the caller accepts, and checks the checks behind it', async () => {
+  it('ends with a failure that the caller accepts, and runs the checks that depend on it', async () => {
     for (const pod of world.observed.pods) if (pod.name === 'coredns-1') pod.ready = false
     const { ok, results } = await watch({
       accepts: ({ verdict, machines }) => verdict === 'True' || machines?.join() === 'w-2',
@@ -323,8 +342,8 @@ describe('waiting', () => {
   })
 
   it.each([
-    ['goes on beyond the deadline while new results arrive', 10 * neverMs, true],
-    ['ends at its longest time in spite of new results', neverMs, false],
+    ['continues beyond the deadline while new results arrive', 10 * neverMs, true],
+    ['stops at its maximum duration despite new results', neverMs, false],
   ])('%s', async (_, longestMs, ok) => {
     const starting = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
     world.takeDown(...starting)
@@ -342,7 +361,7 @@ describe('waiting', () => {
     })
   })
 
-  it('takes a result that it has seen before for no progress', async () => {
+  it('does not count a repeated result as progress', async () => {
     world.takeDown('10.99.0.21')
     const clock = stopClock()
     let changes = 0
@@ -363,7 +382,7 @@ describe('waiting', () => {
 
   it('ends at the deadline with a result for every check', async () => {
     world.takeDown('10.99.0.22')
-    world.silent.add('10.99.0.23')
+    world.unresponsive.add('10.99.0.23')
     for (const pod of world.observed.pods) pod.ready = false
 
     const clock = stopClock()
@@ -388,19 +407,20 @@ describe('waiting', () => {
       listRequiredChecks(demo).map((check) => check.id),
     )
 
-    const verdict = (id: string) => results.find((result) => result.id === id)
-    expect(verdict('control-plane/ready')).toMatchObject({ verdict: 'False', machine: 'cp-2' })
-    expect(verdict('workload/names')).toMatchObject({
+    const findResult = (id: string) => results.find((result) => result.id === id)
+    expect(findResult('control-plane/ready')).toMatchObject({ verdict: 'False', machine: 'cp-2' })
+    expect(findResult('workload/names')).toMatchObject({
       verdict: 'Unknown',
       evidence: 'not checked before workload/ready and dns/replicas passes',
     })
-    expect(verdict('nodes/ready')?.verdict).toBe('True')
+    expect(findResult('nodes/ready')?.verdict).toBe('True')
   })
 
   it('ends when the caller aborts, even during a check', async () => {
-    for (const machine of demo.machines) world.silent.add(machine.address)
-    const stop = new AbortController()
-    setTimeout(() => stop.abort(new Error('stopped by hand')), 200)
-    await expect(watch({}, { signal: stop.signal })).rejects.toThrow('stopped by hand')
+    for (const machine of demo.machines) world.unresponsive.add(machine.address)
+    const controller = new AbortController()
+    setTimeout(() => controller.abort(new Error('stopped by hand')), 200)
+
+    await expect(watch({}, { signal: controller.signal })).rejects.toThrow('stopped by hand')
   })
 })

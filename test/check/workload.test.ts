@@ -5,11 +5,11 @@ import { isProbePod } from '../../src/observe/probes.js'
 import { backedUp as cluster, healthyLive, healthyObserved } from './support/healthy.js'
 
 /** The verdicts if these workers have a taint and no probe pod. */
-const verdicts = (workers, key, effect) => {
+const getVerdicts = (workers, key, effect) => {
   const observed = healthyObserved(cluster)
   const live = healthyLive(cluster)
 
-  const tainted = (name) =>
+  const buildTaintedNode = (name) =>
     toNodeFacts({
       apiVersion: 'v1',
       kind: 'Node',
@@ -18,7 +18,7 @@ const verdicts = (workers, key, effect) => {
     })
 
   observed.nodes = observed.nodes.map((node) =>
-    workers.includes(node.name) ? tainted(node.name) : node,
+    workers.includes(node.name) ? buildTaintedNode(node.name) : node,
   )
   observed.pods = observed.pods.filter((pod) => !(isProbePod(pod) && workers.includes(pod.node)))
   live.probes = live.probes.filter(({ node }) => !workers.includes(node))
@@ -27,13 +27,13 @@ const verdicts = (workers, key, effect) => {
 }
 
 it('expects no probe pod on a worker from which a user evicts all other pods', () => {
-  expect(verdicts(['w-2'], 'dedicated', 'NoExecute')).toEqual(['True', 'True', 'True', 'True'])
+  expect(getVerdicts(['w-2'], 'dedicated', 'NoExecute')).toEqual(['True', 'True', 'True', 'True'])
 })
 
 it.each([
   [['w-2'], 'dedicated', 'NoSchedule'],
   [['w-2'], 'node.kubernetes.io/unreachable', 'NoExecute'],
   [['w-2'], 'quorate.dev/away', 'NoExecute'],
-])('misses the probe pod on %s with the taint %s:%s', (workers, key, effect) => {
-  expect(verdicts(workers, key, effect)[0]).toBe('False')
+])('reports the missing probe pod on %s with the taint %s:%s', (workers, key, effect) => {
+  expect(getVerdicts(workers, key, effect)[0]).toBe('False')
 })

@@ -18,8 +18,8 @@ beforeAll(async () => {
 afterAll(() => rmSync(directory, { recursive: true }))
 
 /** The completions of a real bash after these words. The last word is incomplete. */
-const offered = (...words: string[]): string[] => {
-  const program = `
+const complete = (...words: string[]): string[] => {
+  const script = `
     quorate() { printf 'machine/cp-1\\nmachine/lb-1\\n'; }
     source ${directory}/bash
     COMP_WORDS=(${words.map((word) => `'${word}'`).join(' ')})
@@ -27,32 +27,32 @@ const offered = (...words: string[]): string[] => {
     _quorate
     printf '%s\\n' "\${COMPREPLY[@]}"`
 
-  return execFileSync('bash', ['--norc', '-c', program], { encoding: 'utf8', cwd: directory })
+  return execFileSync('bash', ['--norc', '-c', script], { encoding: 'utf8', cwd: directory })
     .split('\n')
     .filter(Boolean)
 }
 
 describe('bash completion', () => {
-  it('offers commands, second words, flags, choices, codes, files and machines', () => {
-    expect(offered('quorate', 'sta')).toEqual(['status'])
-    expect(offered('quorate', '')).toEqual(
+  it('offers commands, subcommands, flags, choices, codes, files and machines', () => {
+    expect(complete('quorate', 'sta')).toEqual(['status'])
+    expect(complete('quorate', '')).toEqual(
       expect.arrayContaining(['up', 'config', 'bundle', 'explain']),
     )
-    expect(offered('quorate', 'status', '--out')).toEqual(['--output'])
-    expect(offered('quorate', 'status', '-o', 'y')).toEqual(['yaml'])
-    expect(offered('quorate', 'up', '--source', '')).toEqual(['auto', 'modules', 'releases'])
-    expect(offered('quorate', 'explain', 'Q490')).toContain('Q4901')
-    expect(offered('quorate', 'completion', '')).toEqual(['bash', 'zsh', 'fish'])
-    expect(offered('quorate', 'ssh', 'cp')).toEqual(['cp-1'])
-    expect(offered('quorate', 'ssh', '--file', 'x.yaml', 'l')).toEqual(['lb-1'])
-    expect(offered('quorate', 'up', 'fi')).toEqual(['fish'])
-    expect(offered('quorate', 'config', '')).toContain('validate')
+    expect(complete('quorate', 'status', '--out')).toEqual(['--output'])
+    expect(complete('quorate', 'status', '-o', 'y')).toEqual(['yaml'])
+    expect(complete('quorate', 'up', '--source', '')).toEqual(['auto', 'modules', 'releases'])
+    expect(complete('quorate', 'explain', 'Q490')).toContain('Q4901')
+    expect(complete('quorate', 'completion', '')).toEqual(['bash', 'zsh', 'fish'])
+    expect(complete('quorate', 'ssh', 'cp')).toEqual(['cp-1'])
+    expect(complete('quorate', 'ssh', '--file', 'x.yaml', 'l')).toEqual(['lb-1'])
+    expect(complete('quorate', 'up', 'fi')).toEqual(['fish'])
+    expect(complete('quorate', 'config', '')).toContain('validate')
   })
 })
 
 describe.each(['zsh', 'fish'])('%s completion', (shell) => {
-  const there = spawnSync(shell, ['--version']).status === 0
-  it.skipIf(!there)('is valid for the shell itself', () => {
+  const isInstalled = spawnSync(shell, ['--version']).status === 0
+  it.skipIf(!isInstalled)('is valid for the shell itself', () => {
     expect(spawnSync(shell, ['-n', join(directory, shell)], { encoding: 'utf8' })).toMatchObject({
       status: 0,
       stderr: '',

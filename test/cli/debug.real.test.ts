@@ -62,7 +62,7 @@ describe.skipIf(noSshd())('the trace of SSH', () => {
     }
   })
 
-  it('has no arguments of quorate ssh, and names the caller in the bundled binary', async () => {
+  it('has no arguments of quorate ssh, and names the caller in the bundled CLI', async () => {
     const { user, port, identityFile, knownHostsFile } = sshd.target
     const spec = {
       endpoint: { address: '192.0.2.10' },
@@ -100,7 +100,7 @@ describe.skipIf(noSshd())('the trace of SSH', () => {
     const trace = readFileSync(join(state, 'debug.log'), 'utf8')
     expect(stdout).toBe(`${secret}\n`)
     expect(stderr + trace).not.toContain(secret)
-    expect(trace).toContain('ssh m-1 session: started [operate/commands/kubectl:handOver]')
+    expect(trace).toContain('ssh m-1 session: started [operate/commands/kubectl:runInteractive]')
     expect(trace).toContain('ssh m-1 session: exit 0')
   })
 })

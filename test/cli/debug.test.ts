@@ -28,22 +28,22 @@ import { neverMs } from '../never.js'
 import { cli, recorder } from './terminal.js'
 
 const secret = 'planted0secret'
-let state: string
-let log: string
+let stateDirectory: string
+let logPath: string
 
 beforeEach(() => {
-  state = mkdtempSync(join(tmpdir(), 'q-debug-'))
-  log = join(state, 'debug.log')
-  vi.stubEnv('QUORATE_STATE', state)
+  stateDirectory = mkdtempSync(join(tmpdir(), 'q-debug-'))
+  logPath = join(stateDirectory, 'debug.log')
+  vi.stubEnv('QUORATE_STATE', stateDirectory)
 })
 
 afterEach(() => {
   vi.useRealTimers()
   vi.unstubAllEnvs()
-  rmSync(state, { recursive: true })
+  rmSync(stateDirectory, { recursive: true })
 })
 
-const readLog = () => readFileSync(log, 'utf8')
+const readLog = () => readFileSync(logPath, 'utf8')
 
 const trace = async (work: () => unknown): Promise<string> => {
   const err = recorder()
@@ -105,7 +105,9 @@ describe('the trace', () => {
     expect(text).toMatch(/request 127.0.0.1:\d+ GET \/api\/v1\/pods: status 403 \(\d+ ms\)/)
     expect(text).toContain('/kube-system/secrets/*: status 403')
     expect(text).toContain('POST /v3/kv/put: status 403')
-    expect(text).toMatch(/discarded Q\d+ api-request-refused status 403 \(\d+ ms\) \[.*debug.test:/)
+    expect(text).toMatch(
+      /discarded Q\d+ api-request-refused status 403 \(\d+ ms\) \[.*run-traced.test:/,
+    )
   })
 
   it('shows requests that break or time out as failed, also after their headers', async () => {
@@ -169,7 +171,7 @@ describe('the trace', () => {
 describe('--debug', () => {
   it('leaves standard output as it is, and ends with its command', async () => {
     const plain = await cli(['check', '-o', 'json'])
-    expect(existsSync(log)).toBe(false)
+    expect(existsSync(logPath)).toBe(false)
 
     const traced = await cli(['check', '-o', 'json', '--debug'])
     expect(JSON.parse(traced.out)).toEqual(JSON.parse(plain.out))
@@ -188,20 +190,20 @@ describe('--debug', () => {
   it('belongs to the remote command after the name of a machine', async () => {
     await cli(['ssh', 'cp-1', 'crictl', '--debug'])
 
-    expect(existsSync(log)).toBe(false)
+    expect(existsSync(logPath)).toBe(false)
   })
 })
 
 describe('debug.log', () => {
   it('is private, and replaces a link without following it', async () => {
-    const other = join(state, 'other')
-    writeFileSync(other, 'kept', { mode: 0o644 })
-    symlinkSync(other, log)
+    const linkTarget = join(stateDirectory, 'other')
+    writeFileSync(linkTarget, 'kept', { mode: 0o644 })
+    symlinkSync(linkTarget, logPath)
 
     await cli(['--debug', 'version'])
 
-    expect(statSync(log).mode & 0o777).toBe(0o600)
-    expect(readFileSync(other, 'utf8')).toBe('kept')
+    expect(statSync(logPath).mode & 0o777).toBe(0o600)
+    expect(readFileSync(linkTarget, 'utf8')).toBe('kept')
   })
 
   it('is replaced by every traced command except report', async () => {
@@ -214,7 +216,7 @@ describe('debug.log', () => {
   })
 
   it('does not fail the command if it cannot be written', async () => {
-    mkdirSync(log)
+    mkdirSync(logPath)
 
     const { status, err } = await cli(['version', '--debug'])
 
@@ -225,12 +227,12 @@ describe('debug.log', () => {
 
   it('keeps its first and its latest lines within the limit', () => {
     const lines = Array.from({ length: 1000 }, (_, index) => `${index} ${'ä'.repeat(5000)}`)
-    const file = openLogFile(log)
+    const file = openLogFile(logPath)
     for (const line of lines) file.append(`${line}\n`)
     file.close()
 
     const [first, note, ...latest] = readLog().trimEnd().split('\n')
-    expect(statSync(log).size).toBeLessThanOrEqual(maxLogBytes)
+    expect(statSync(logPath).size).toBeLessThanOrEqual(maxLogBytes)
     expect([first, note]).toEqual([lines[0], 'debug: older lines were dropped'])
     expect(latest).toEqual(lines.slice(-latest.length))
   })

@@ -9,7 +9,7 @@ import { problem, problemError } from '../../src/model/problem.js'
 import { sampleReport } from '../drill/report/sample.js'
 import { cli } from './terminal.js'
 
-type Drilled = Awaited<ReturnType<Operations['drill']>>
+type DrillResult = Awaited<ReturnType<Operations['drill']>>
 
 const files = { html: '/runs/1/report.html', markdown: '', junit: '', json: '' }
 
@@ -18,22 +18,25 @@ const head = {
   leftOut: [{ id: 'workers-cut', title: 'x', because: 'no workers' }],
 } as unknown as DrillHead
 
-const bad = sampleReport()
-const good = { ...bad, faults: bad.faults.filter((fault) => fault.verdict === 'pass') }
+const failingReport = sampleReport()
+const passingReport = {
+  ...failingReport,
+  faults: failingReport.faults.filter((fault) => fault.verdict === 'pass'),
+}
 
-const drilled = (more: Partial<Drilled> = {}): Drilled => ({
-  report: good,
+const buildResult = (overrides: Partial<DrillResult> = {}): DrillResult => ({
+  report: passingReport,
   head,
   complete: true,
   notes: [],
   directory: '/runs/1',
   files,
-  ...more,
+  ...overrides,
 })
 
-const asked: unknown[] = []
+const drillCalls: unknown[] = []
 
-const planned = (lab: boolean, select: DrillSelection) => {
+const buildPlan = (lab: boolean, select: DrillSelection) => {
   const cluster = defaultCluster()
   return {
     cluster,
@@ -42,12 +45,12 @@ const planned = (lab: boolean, select: DrillSelection) => {
   }
 }
 
-const onHosts: Partial<Operations> = { planFaults: async (_, select) => planned(false, select) }
+const onHosts: Partial<Operations> = { planFaults: async (_, select) => buildPlan(false, select) }
 
-const drilling = (result: Drilled): Partial<Operations> => ({
-  planFaults: async (_, select) => planned(true, select),
+const fakeDrill = (result: DrillResult): Partial<Operations> => ({
+  planFaults: async (_, select) => buildPlan(true, select),
   drill: async (file, { select, out, seed, confirm, force, emit }) => {
-    asked.push({ file, select, out, seed, confirm, force })
+    drillCalls.push({ file, select, out, seed, confirm, force })
     emit({ type: 'run.started', verb: 'drill', cluster: 'demo', place: 'lab', machines: ['cp-1'] })
     emit({
       type: 'drill.fault.started',
@@ -61,7 +64,7 @@ const drilling = (result: Drilled): Partial<Operations> => ({
     })
 
     emit({ type: 'drill.fault.phase', n: 1, fault: 'proxy-kill', phase: 'hold' })
-    const done = {
+    const faultResult = {
       fault: 'proxy-kill',
       title: 'Proxy killed',
       victims: ['lb-1'],
@@ -76,7 +79,7 @@ const drilling = (result: Drilled): Partial<Operations> => ({
       type: 'drill.fault.done',
       n: 1,
       of: 2,
-      ...done,
+      ...faultResult,
       verdict: 'pass',
       spanMs: 80,
       safety: 'valid',
@@ -87,7 +90,7 @@ const drilling = (result: Drilled): Partial<Operations> => ({
       type: 'drill.fault.done',
       n: 2,
       of: 2,
-      ...done,
+      ...faultResult,
       verdict: 'fail',
       spanMs: 4000,
       safety: 'violated',
@@ -99,8 +102,9 @@ const drilling = (result: Drilled): Partial<Operations> => ({
 })
 
 describe('quorate drill', () => {
-  it('exits with 0 if everything is proven, and prints the path of the report', async () => {
-    const { status, out, err } = await cli(['drill'], { operations: drilling(drilled()) })
+  it('exits with 0 if every fault passes, and prints the path of the report', async () => {
+    const { status, out, err } = await cli(['drill'], { operations: fakeDrill(buildResult()) })
+
     expect(status).toBe(0)
 
     for (const part of [
@@ -123,14 +127,17 @@ describe('quorate drill', () => {
   })
 
   it('exits with 4 if a limit or an invariant is violated, and prints the reason', async () => {
-    const { status, out } = await cli(['drill'], { operations: drilling(drilled({ report: bad })) })
+    const { status, out } = await cli(['drill'], {
+      operations: fakeDrill(buildResult({ report: failingReport })),
+    })
+
     expect(status).toBe(4)
-    const failed = bad.faults.find((fault) => fault.verdict === 'fail')
+    const failed = failingReport.faults.find((fault) => fault.verdict === 'fail')
     expect(out).toContain(failed?.reasons[0]?.says ?? 'nothing failed in the sample')
   })
 
   it('exits with 4 if it is incomplete, and prints the problem', async () => {
-    const ended = problem('drill-redundancy-lost', {
+    const redundancyLost = problem('drill-redundancy-lost', {
       fault: 'Proxy killed',
       cluster: 'demo',
       open: 2,
@@ -138,8 +145,8 @@ describe('quorate drill', () => {
     })
 
     const { status, out, err } = await cli(['drill'], {
-      operations: drilling(
-        drilled({ complete: false, notes: ['3 were not drilled'], problem: ended }),
+      operations: fakeDrill(
+        buildResult({ complete: false, notes: ['3 were not drilled'], problem: redundancyLost }),
       ),
     })
 
@@ -149,8 +156,8 @@ describe('quorate drill', () => {
   })
 
   it('passes its arguments on', async () => {
-    asked.length = 0
-    const words = [
+    drillCalls.length = 0
+    const args = [
       'drill',
       'x.yaml',
       '--only',
@@ -167,8 +174,8 @@ describe('quorate drill', () => {
       'prod',
     ]
 
-    await cli([...words, '--force-unhealthy', '--lose-quorum'], {
-      operations: { ...drilling(drilled()), ...onHosts },
+    await cli([...args, '--force-unhealthy', '--lose-quorum'], {
+      operations: { ...fakeDrill(buildResult()), ...onHosts },
     })
 
     const select = {
@@ -179,18 +186,18 @@ describe('quorate drill', () => {
       loseQuorum: true,
     }
 
-    expect(asked).toEqual([
+    expect(drillCalls).toEqual([
       { file: 'x.yaml', select, out: '/o', seed: 7, confirm: 'prod', force: true },
     ])
   })
 
   it('prints only the report on stdout with -o json', async () => {
-    const { out } = await cli(['drill', '-o', 'json'], { operations: drilling(drilled()) })
-    expect(JSON.parse(out).score).toEqual(good.score)
+    const { out } = await cli(['drill', '-o', 'json'], { operations: fakeDrill(buildResult()) })
+    expect(JSON.parse(out).score).toEqual(passingReport.score)
   })
 
   it('prints events as JSON lines', async () => {
-    const { out } = await cli(['drill', '-o', 'events'], { operations: drilling(drilled()) })
+    const { out } = await cli(['drill', '-o', 'events'], { operations: fakeDrill(buildResult()) })
     const types = out
       .trim()
       .split('\n')
@@ -213,6 +220,7 @@ describe('quorate drill', () => {
     const { status, err } = await cli(['drill', 'prod.yaml'], {
       operations: { ...onHosts, drill: refuse },
     })
+
     expect(status).toBe(2)
     expect(err).toContain('--yes prod')
   })
@@ -235,8 +243,9 @@ describe('quorate drill', () => {
 
   it('shows on hosts what it will do, create and leave out, also in a script', async () => {
     const { err } = await cli(['drill', 'prod.yaml', '--quick', '--yes', 'prod'], {
-      operations: { ...drilling(drilled()), ...onHosts },
+      operations: { ...fakeDrill(buildResult()), ...onHosts },
     })
+
     expect(err).toMatch(/etcd-leader-kill +etcd leader +8.00 s +up to /)
     expect(err).toMatch(/probe-path-cut +nothing +5.00 s +none/)
     expect(err).toMatch(/--lose-quorum: quorum-lost/)
@@ -264,13 +273,13 @@ describe('quorate drill', () => {
 
     expect(status).toBe(0)
     expect(out).toMatch(/etcd-leader-kill +process +etcd leader +\S+ (s|ms) +etcd leader killed/)
-    expect(out).toMatch(/left out: only machines made by quorate .*: .*holder-power/)
+    expect(out).toMatch(/left out: only machines created by quorate .*: .*holder-power/)
     expect(out).toContain('control, must-fail')
   })
 })
 
 describe('quorate judge', () => {
-  const judging = (complete: boolean, report = good): Partial<Operations> => ({
+  const fakeEvaluate = (complete: boolean, report = passingReport): Partial<Operations> => ({
     evaluate: async (directory) => ({
       report,
       head,
@@ -281,20 +290,22 @@ describe('quorate judge', () => {
   })
 
   it('exits with 0, or with 4 if something failed or is missing', async () => {
-    expect((await cli(['judge', '/r'], { operations: judging(true) })).status).toBe(0)
-    expect((await cli(['judge', '/r'], { operations: judging(true, bad) })).status).toBe(4)
+    expect((await cli(['judge', '/r'], { operations: fakeEvaluate(true) })).status).toBe(0)
+    expect(
+      (await cli(['judge', '/r'], { operations: fakeEvaluate(true, failingReport) })).status,
+    ).toBe(4)
 
-    const incomplete = await cli(['judge', '/r'], { operations: judging(false) })
+    const incomplete = await cli(['judge', '/r'], { operations: fakeEvaluate(false) })
     expect(incomplete.status).toBe(4)
     expect(incomplete.out).toContain('the run is incomplete')
   })
 
   it('prints JUnit and Markdown', async () => {
     expect(
-      (await cli(['judge', '/r', '-o', 'junit'], { operations: judging(true) })).out,
+      (await cli(['judge', '/r', '-o', 'junit'], { operations: fakeEvaluate(true) })).out,
     ).toContain('<testsuite')
     expect(
-      (await cli(['judge', '/r', '-o', 'markdown'], { operations: judging(true) })).out,
+      (await cli(['judge', '/r', '-o', 'markdown'], { operations: fakeEvaluate(true) })).out,
     ).toMatch(/^# /)
   })
 
@@ -309,6 +320,7 @@ describe('quorate heal', () => {
     const { status, out } = await cli(['heal'], {
       operations: { heal: async () => ({ cluster, healed: [] }) },
     })
+
     expect(status).toBe(0)
     expect(out).toContain('nothing to undo on 7 machines')
   })

@@ -76,7 +76,7 @@ const results: Record<string, unknown> = {
 }
 
 /** All functions of a module, which only record their calls. */
-const recording = (calls: string[]): never =>
+const createRecordingModule = (calls: string[]): never =>
   new Proxy(
     {},
     {
@@ -91,11 +91,11 @@ const recording = (calls: string[]): never =>
     },
   ) as never
 
-const valueFor = ({ choices, kind, default: usual }: FlagSpec): string => {
+const pickFlagValue = ({ choices, kind, default: defaultValue }: FlagSpec): string => {
   if (choices) {
     return choices.includes('json')
       ? 'json'
-      : (choices.find((choice) => choice !== usual) as string)
+      : (choices.find((choice) => choice !== defaultValue) as string)
   }
 
   return kind === 'seconds' ? '0.02' : kind === 'count' ? '5' : 'given'
@@ -117,17 +117,17 @@ const runId = /\d{8}-\d{6}-[0-9a-f]{4}/g
 const reportTime = /\d{8}T\d{6}Z/g
 
 /** Runs a command. With --watch, it repeats until it is interrupted. */
-const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<string> => {
+const traceCommand = async (spec: CommandSpec, flags: readonly string[]): Promise<string> => {
   const [out, err] = [recorder(), recorder()]
   const calls: string[] = []
-  const module = async (): Promise<never> => recording(calls)
-  const words = (spec.arguments ?? [])
+  const module = async (): Promise<never> => createRecordingModule(calls)
+  const positionals = (spec.arguments ?? [])
     .filter((argument) => argument.required)
     .map((argument) => argument.choices?.[0] ?? 'x')
   const load: Loaders = { operations: module, config: module, bundle: module, watch: module }
   const stop = new AbortController()
 
-  // This timer starts with the first pause of --watch. Timers run in the order of their ends,
+  // This timer starts with the first pause of --watch. Timers run in the order of their deadlines,
   // however late.
   const write = (text: string) => {
     if (flags.includes('--watch')) queueMicrotask(() => setTimeout(() => stop.abort(), 150))
@@ -144,7 +144,7 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
     load,
   }
 
-  const status = await runCli([...spec.path.split(' '), ...flags, ...words], host)
+  const status = await runCli([...spec.path.split(' '), ...flags, ...positionals], host)
   return [`status ${status}`, ...calls, out.text(), err.text()]
     .join('\n')
     .replace(runId, 'RUN')
@@ -152,7 +152,7 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
 }
 
 /** Flags that work only together with others. */
-const needed: Record<string, readonly string[]> = {
+const companionFlags: Record<string, readonly string[]> = {
   'adopt --name': ['--observe'],
   'doctor --ssh': ['x'],
   'doctor --ignore': ['x'],
@@ -193,14 +193,14 @@ describe.each(specs.map((spec) => ({ name: spec.path, spec })))(
     it.each((spec.flags ?? []).map((flag) => ({ name: longFlag(flag), flag })))(
       '$name has an effect',
       async ({ name, flag }) => {
-        const others = needed[`${path} ${name}`] ?? []
-        const given = [...others, name, ...(takesValue(flag) ? [valueFor(flag)] : [])]
-        const first = await traceOf(spec, others)
+        const companions = companionFlags[`${path} ${name}`] ?? []
+        const withFlag = [...companions, name, ...(takesValue(flag) ? [pickFlagValue(flag)] : [])]
+        const firstTrace = await traceCommand(spec, companions)
 
         // With `init`, the second run finds the file of the first.
-        const without = await traceOf(spec, others)
-        if (!others.includes('--file')) expect(without).toBe(first)
-        expect(await traceOf(spec, given)).not.toBe(without)
+        const traceWithoutFlag = await traceCommand(spec, companions)
+        if (!companions.includes('--file')) expect(traceWithoutFlag).toBe(firstTrace)
+        expect(await traceCommand(spec, withFlag)).not.toBe(traceWithoutFlag)
       },
     )
   },
@@ -216,8 +216,8 @@ it.each(lockFlags.map((flag) => ({ name: longFlag(flag), key: flagKey(flag) })))
 it.each(['bundle build', 'bundle list'])('%s accepts --processor for --arch', async (path) => {
   const spec = commands.find((command) => command.path === path)
 
-  const withAlias = await traceOf(spec, ['--processor', 'arm64'])
+  const withAlias = await traceCommand(spec, ['--processor', 'arm64'])
 
   expect(withAlias).toContain('arm64')
-  expect(withAlias).toBe(await traceOf(spec, ['--arch', 'arm64']))
+  expect(withAlias).toBe(await traceCommand(spec, ['--arch', 'arm64']))
 })

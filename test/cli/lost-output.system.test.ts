@@ -8,11 +8,15 @@ import { main, prepare } from './unreachable-cluster.js'
 
 newStateForEachTest()
 
-it('a reader that ends early is no error, and hides none; a full disk is one', () => {
-  const run = (words: string): number | null =>
-    spawnSync('bash', ['-o', 'pipefail', '-c', `"$0" "$1" ${words}`, process.execPath, main], {
-      stdio: 'ignore',
-    }).status
+it('a closed pipe neither causes nor hides an error, but a full disk is an error', () => {
+  const run = (commandLine: string): number | null =>
+    spawnSync(
+      'bash',
+      ['-o', 'pipefail', '-c', `"$0" "$1" ${commandLine}`, process.execPath, main],
+      {
+        stdio: 'ignore',
+      },
+    ).status
 
   expect(run('explain Q1001 | true')).toBe(0)
   expect(run('explain Q0000 2>&1 | true')).toBe(2)
@@ -20,7 +24,7 @@ it('a reader that ends early is no error, and hides none; a full disk is one', (
 })
 
 it.skipIf(!existsSync('/usr/bin/script'))(
-  'Ctrl-C and Ctrl-D end the question for a name',
+  'Ctrl-C and Ctrl-D cancel the prompt for the cluster name',
   async () => {
     const { file, env } = prepare()
     for (const [key, status] of [
@@ -32,16 +36,16 @@ it.skipIf(!existsSync('/usr/bin/script'))(
         stdio: ['pipe', 'pipe', 'ignore'],
         env: { ...env, TERM: 'xterm' },
       })
-      const ended = once(child, 'exit')
+      const exit = once(child, 'exit')
       let output = ''
 
       child.stdout.on('data', (chunk: Buffer) => {
-        const before = output.includes('to continue')
+        const hadPrompt = output.includes('to continue')
         output += chunk
-        if (!before && output.includes('to continue')) child.stdin.write(key)
+        if (!hadPrompt && output.includes('to continue')) child.stdin.write(key)
       })
 
-      expect(await ended, output).toEqual([status, null])
+      expect(await exit, output).toEqual([status, null])
     }
   },
 )

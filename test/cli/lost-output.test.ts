@@ -9,13 +9,13 @@ import { main, prepare } from './unreachable-cluster.js'
 
 newStateForEachTest()
 
-it('a change whose output is lost ends at a safe point, with its last event in the journal', async () => {
+it('a change whose output is lost stops at a safe point, with its last event in the journal', async () => {
   const { file, env } = prepare()
   const child = spawn(process.execPath, [main, 'leave', file, '--yes', 'prod'], {
     stdio: ['ignore', 'ignore', 'pipe'],
     env,
   })
-  const ended = once(child, 'exit')
+  const exit = once(child, 'exit')
   let output = ''
 
   child.stderr.on('data', (chunk: Buffer) => {
@@ -23,7 +23,7 @@ it('a change whose output is lost ends at a safe point, with its last event in t
     if (output.includes('leave prod')) child.stderr.destroy()
   })
 
-  const [status] = await ended
+  const [status] = await exit
   expect(output).toContain('leave prod')
   expect(status).toBe(130)
 

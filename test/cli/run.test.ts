@@ -62,17 +62,17 @@ describe('exit status', () => {
   it('of up is 0 when all checks pass and 4 when one does not', async () => {
     expect((await cli(['up'])).status).toBe(0)
 
-    const broken = await cli(['up'], {
+    const failedRun = await cli(['up'], {
       operations: { up: async () => ({ ...sampleResult, checks: [brokenCheck] }) },
     })
-    expect(broken.status).toBe(4)
-    expect(broken.out).toContain('lb-1 and lb-2 both carry 10.99.0.10')
+    expect(failedRun.status).toBe(4)
+    expect(failedRun.out).toContain('lb-1 and lb-2 both carry 10.99.0.10')
   })
 
-  it('of check is 4 if a check could not be checked', async () => {
-    const unseen = { ...brokenCheck, verdict: 'Unknown' as const }
+  it('of check is 4 if a check could not be evaluated', async () => {
+    const unknownCheck = { ...brokenCheck, verdict: 'Unknown' as const }
     expect(
-      (await cli(['check'], { operations: { check: async () => [...sampleChecks, unseen] } }))
+      (await cli(['check'], { operations: { check: async () => [...sampleChecks, unknownCheck] } }))
         .status,
     ).toBe(4)
   })
@@ -88,7 +88,7 @@ describe('exit status', () => {
       awaits: false,
     }
 
-    const planned = (state: 'done' | 'todo' | 'blocked') => ({
+    const fakePlan = (state: 'done' | 'todo' | 'blocked') => ({
       plan: async () => ({
         cluster: sampleResult.cluster,
         plan: {
@@ -101,15 +101,15 @@ describe('exit status', () => {
       }),
     })
 
-    expect((await cli(['plan', '--exit-code'], { operations: planned('todo') })).status).toBe(3)
-    expect((await cli(['plan'], { operations: planned('todo') })).status).toBe(0)
-    expect((await cli(['plan', '--exit-code'], { operations: planned('done') })).status).toBe(0)
-    expect((await cli(['plan', '--exit-code'], { operations: planned('blocked') })).status).toBe(1)
+    expect((await cli(['plan', '--exit-code'], { operations: fakePlan('todo') })).status).toBe(3)
+    expect((await cli(['plan'], { operations: fakePlan('todo') })).status).toBe(0)
+    expect((await cli(['plan', '--exit-code'], { operations: fakePlan('done') })).status).toBe(0)
+    expect((await cli(['plan', '--exit-code'], { operations: fakePlan('blocked') })).status).toBe(1)
   })
 
   it('of an interrupted command is 130, with or without an error', async () => {
     const controller = new AbortController()
-    const stopped = {
+    const abortingOperations = {
       up: async () => {
         controller.abort()
         return sampleResult
@@ -117,25 +117,29 @@ describe('exit status', () => {
     }
 
     expect(
-      (await cli(['up'], { operations: stopped, host: { signal: controller.signal } })).status,
+      (await cli(['up'], { operations: abortingOperations, host: { signal: controller.signal } }))
+        .status,
     ).toBe(130)
 
-    const thrown = {
+    const throwingOperations = {
       up: async (): Promise<never> => {
         throw new DOMException('stopped', 'AbortError')
       },
     }
 
-    const result = await cli(['up'], { operations: thrown, host: { signal: controller.signal } })
+    const result = await cli(['up'], {
+      operations: throwingOperations,
+      host: { signal: controller.signal },
+    })
     expect(result.status).toBe(130)
     expect(result.err).not.toContain('Q4999')
   })
 
-  it('of a full disk or missing permissions on this computer is no defect of quorate', async () => {
-    const failing = (path: string) =>
+  it('of a full disk or missing permissions on this computer is not that of a bug in quorate', async () => {
+    const runWritingTo = (path: string) =>
       cli(['up'], { operations: { up: async () => writeFileSync(path, 'x') as never } })
 
-    const [full, denied] = [await failing('/dev/full'), await failing('/sys/quorate')]
+    const [full, denied] = [await runWritingTo('/dev/full'), await runWritingTo('/sys/quorate')]
     expect(full.err).toContain('error Q3012: this computer: no space left')
     expect(full.status).toBe(1)
     expect(denied.err).toContain('error Q4907: /sys/quorate: ')
@@ -166,7 +170,7 @@ describe('problems', () => {
     )
 
     const at = { file: 'c.yaml', line: 3, column: 16, path: 'spec.machines[0].adress' }
-    const faults = [
+    const errors = [
       problemError('invalid-usage', { command: 'x', what: 'first', remedy: 'one' }, { at }),
       new ProblemError(problem('cluster-file-missing', { command: 'second' }, { machine: 'lb-1' })),
     ]
@@ -174,7 +178,7 @@ describe('problems', () => {
     const { status, err } = await cli(['up'], {
       operations: {
         up: async () => {
-          throw new AggregateError(faults)
+          throw new AggregateError(errors)
         },
       },
       host: { cwd: directory },
@@ -191,16 +195,16 @@ describe('problems', () => {
   })
 
   it('that several machines have are reported once', async () => {
-    const on = (machine: string) =>
+    const createMachineError = (machine: string) =>
       problemError('file-access-failed', { file: '/x', reason: 'full' }, { machine })
 
     const { err } = await cli(['up'], {
       operations: {
         up: async () => {
           throw new AggregateError([
-            on('a'),
-            on('b'),
-            on('a'),
+            createMachineError('a'),
+            createMachineError('b'),
+            createMachineError('a'),
             problemError('cluster-file-missing', { command: 'up' }),
           ])
         },
@@ -263,18 +267,18 @@ describe('output', () => {
   })
 
   it('has colours only if they are enabled', async () => {
-    const terminal = (env: Record<string, string>, argv: string[] = []) => {
+    const hasColour = (env: Record<string, string>, argv: string[] = []) => {
       const out = recorder({ isTTY: true, columns: 80 })
       return cli(['status', ...argv], { host: { out, env } }).then(() =>
         out.text().includes('\x1b['),
       )
     }
 
-    expect(await terminal({})).toBe(true)
-    expect(await terminal({ NO_COLOR: '1' })).toBe(false)
-    expect(await terminal({ NO_COLOR: '1', FORCE_COLOR: '1' })).toBe(false)
-    expect(await terminal({ TERM: 'dumb' })).toBe(false)
-    expect(await terminal({}, ['--no-color'])).toBe(false)
+    expect(await hasColour({})).toBe(true)
+    expect(await hasColour({ NO_COLOR: '1' })).toBe(false)
+    expect(await hasColour({ NO_COLOR: '1', FORCE_COLOR: '1' })).toBe(false)
+    expect(await hasColour({ TERM: 'dumb' })).toBe(false)
+    expect(await hasColour({}, ['--no-color'])).toBe(false)
     expect((await cli(['status'])).out).not.toContain('\x1b[')
     expect((await cli(['status'], { host: { env: { FORCE_COLOR: '1' } } })).out).toContain('\x1b[')
   })

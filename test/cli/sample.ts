@@ -4,7 +4,7 @@ import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import type { Observed } from '../../src/model/observed.js'
 import { demo } from '../demo.js'
 
-const facts = (spec: MachineSpec, reachable: boolean) => ({
+const buildMachineFacts = (spec: MachineSpec, reachable: boolean) => ({
   machine: spec.name,
   observedAtMs: 0,
   reachable,
@@ -25,40 +25,40 @@ const facts = (spec: MachineSpec, reachable: boolean) => ({
 
 /** Observations of the sample cluster. The machines in `dead` are down. */
 export const sampleObserved = (dead: readonly string[] = [], cluster: Cluster = demo): Observed => {
-  const alive = (name: string) => !dead.includes(name)
+  const isAlive = (name: string) => !dead.includes(name)
   const members = cluster.machines.filter((machine) => machine.roles.includes('etcd'))
-  const leader = members.find((member) => alive(member.name))?.name ?? ''
+  const leader = members.find((member) => isAlive(member.name))?.name ?? ''
   const balancers = cluster.machines.filter((machine) => machine.roles.includes('balancer'))
 
   return {
     v: 1,
     cluster: cluster.name,
     at: '2026-01-02T03:04:05.000Z',
-    machines: cluster.machines.map((machine) => facts(machine, alive(machine.name))),
+    machines: cluster.machines.map((machine) => buildMachineFacts(machine, isAlive(machine.name))),
     etcd: members.map((member) => ({
       machine: member.name,
       endpoint: `https://${member.address}:2379`,
-      reachable: alive(member.name),
-      ...(alive(member.name) ? { memberId: member.name, leaderId: leader } : {}),
+      reachable: isAlive(member.name),
+      ...(isAlive(member.name) ? { memberId: member.name, leaderId: leader } : {}),
     })),
     apiServers: members.map((member) => ({
       machine: member.name,
       endpoint: `https://${member.address}:6443`,
-      ready: alive(member.name),
-      failed: alive(member.name) ? [] : ['timeout'],
+      ready: isAlive(member.name),
+      failed: isAlive(member.name) ? [] : ['timeout'],
     })),
     balancers: balancers.map((balancer) => ({
       machine: balancer.name,
-      running: alive(balancer.name),
+      running: isAlive(balancer.name),
       backends: members.map((member) => ({
         backend: 'api',
         server: member.name,
-        status: alive(member.name) ? 'UP' : 'DOWN',
+        status: isAlive(member.name) ? 'UP' : 'DOWN',
         checkStatus: '',
       })),
     })),
     virtualIpHolders: balancers
-      .filter((balancer) => alive(balancer.name))
+      .filter((balancer) => isAlive(balancer.name))
       .slice(0, 1)
       .map((balancer) => balancer.name),
     endpoint: { ready: true, latencyMs: 4 },
@@ -67,7 +67,7 @@ export const sampleObserved = (dead: readonly string[] = [], cluster: Cluster = 
       .filter((machine) => !machine.roles.includes('balancer'))
       .map((machine) => ({
         name: machine.name,
-        ready: alive(machine.name),
+        ready: isAlive(machine.name),
         reason: '',
         kubeletVersion: 'v1.36.3',
         unschedulable: false,

@@ -1,13 +1,13 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { handleInterrupts } from '../../src/cli/signals.js'
 
-const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
-const before = new Map(names.map((name) => [name, process.listeners(name)]))
+const signalNames = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const originalListeners = new Map(signalNames.map((name) => [name, process.listeners(name)]))
 
 afterEach(() => {
-  for (const name of names) {
+  for (const name of signalNames) {
     for (const listener of process.listeners(name)) {
-      if (!before.get(name)?.includes(listener)) process.off(name, listener)
+      if (!originalListeners.get(name)?.includes(listener)) process.off(name, listener)
     }
   }
 })
@@ -16,55 +16,55 @@ const start = (hasTerminal = true) => {
   const statuses: number[] = []
   const stop = handleInterrupts({ write: () => {} }, (status) => statuses.push(status), hasTerminal)
 
-  const press = (name: (typeof names)[number] = 'SIGINT') => {
+  const sendSignal = (name: (typeof signalNames)[number] = 'SIGINT') => {
     for (const listener of process.listeners(name)) {
-      if (!before.get(name)?.includes(listener)) listener(name)
+      if (!originalListeners.get(name)?.includes(listener)) listener(name)
     }
   }
 
-  return { stop, press, statuses }
+  return { stop, press: sendSignal, statuses }
 }
 
 describe('Ctrl-C', () => {
-  it('first requests a stop, then ends the process with 130', () => {
-    const { stop, press, statuses } = start()
+  it('first requests a stop, then exits with 130', () => {
+    const { stop, press: sendSignal, statuses } = start()
     expect(stop.signal.aborted).toBe(false)
 
-    press()
+    sendSignal()
     expect(stop.signal.aborted).toBe(true)
     expect(statuses).toEqual([])
 
-    press()
+    sendSignal()
     expect(statuses).toEqual([130])
   })
 
-  it('is not the same as a closed terminal, which can send SIGHUP twice and never ends the process at once', () => {
-    const { stop, press, statuses } = start()
-    press('SIGHUP')
+  it('is not the same as a closed terminal, which can send SIGHUP twice and never terminates the process at once', () => {
+    const { stop, press: sendSignal, statuses } = start()
+    sendSignal('SIGHUP')
     expect(stop.signal.aborted).toBe(true)
 
-    press('SIGHUP')
-    press('SIGTERM')
-    press('SIGHUP')
+    sendSignal('SIGHUP')
+    sendSignal('SIGTERM')
+    sendSignal('SIGHUP')
     expect(statuses).toEqual([])
 
-    press('SIGTERM')
+    sendSignal('SIGTERM')
     expect(statuses).toEqual([130])
   })
 
   it('a closed terminal does not stop a command that was started with nohup', () => {
-    const { stop, press } = start(false)
-    press('SIGHUP')
+    const { stop, press: sendSignal } = start(false)
+    sendSignal('SIGHUP')
     expect(stop.signal.aborted).toBe(false)
   })
 
   it('is left to ssh and kubectl while they use the terminal, but quorate still handles SIGTERM', () => {
-    const { stop, press } = start()
+    const { stop, press: sendSignal } = start()
     stop.leaveToChild(true)
-    press()
+    sendSignal()
     expect(stop.signal.aborted).toBe(false)
 
-    press('SIGTERM')
+    sendSignal('SIGTERM')
     expect(stop.signal.aborted).toBe(true)
   })
 })

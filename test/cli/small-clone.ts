@@ -11,10 +11,10 @@ export let clone = ''
  * A small clone with the real wrapper and scripts, one source file and the real compiler. `npm` is
  * a test double that counts its calls.
  */
-const makeClone = (): string => {
-  const made = mkdtempSync(join(tmpdir(), 'quorate-clone-'))
+const createClone = (): string => {
+  const clonePath = mkdtempSync(join(tmpdir(), 'quorate-clone-'))
   for (const directory of ['scripts', 'src/cli', 'bin', 'bundle']) {
-    mkdirSync(join(made, directory), { recursive: true })
+    mkdirSync(join(clonePath, directory), { recursive: true })
   }
 
   for (const file of [
@@ -24,18 +24,18 @@ const makeClone = (): string => {
     'scripts/bundle-programs.mjs',
     'tsconfig.build.json',
   ]) {
-    copyFileSync(join(root, file), join(made, file))
+    copyFileSync(join(root, file), join(clonePath, file))
   }
 
-  writeFileSync(join(made, 'package.json'), '{"type":"module"}')
-  writeFileSync(join(made, 'package-lock.json'), '{}')
+  writeFileSync(join(clonePath, 'package.json'), '{"type":"module"}')
+  writeFileSync(join(clonePath, 'package-lock.json'), '{}')
 
   const options = { module: 'NodeNext', target: 'ES2022', lib: ['ES2022'], types: [] }
   writeFileSync(
-    join(made, 'tsconfig.json'),
+    join(clonePath, 'tsconfig.json'),
     JSON.stringify({ compilerOptions: options, include: ['src'] }),
   )
-  writeFileSync(join(made, 'src/cli/main.ts'), mainSaying('one'))
+  writeFileSync(join(clonePath, 'src/cli/main.ts'), mainSaying('one'))
 
   const npm = `#!/bin/sh
 echo "$*" >>npm-calls
@@ -43,8 +43,8 @@ mkdir -p node_modules/.bin && ln -sf "${root}/node_modules/typescript/bin/tsc" n
   ln -sfn "${root}/node_modules/rolldown" node_modules/rolldown && echo '{}' >node_modules/.package-lock.json
 `
 
-  writeFileSync(join(made, 'bin/npm'), npm, { mode: 0o755 })
-  return made
+  writeFileSync(join(clonePath, 'bin/npm'), npm, { mode: 0o755 })
+  return clonePath
 }
 
 /** Installed and compiled once, by this run. Later tests use copies. */
@@ -54,14 +54,14 @@ export let fresh: SpawnSyncReturns<string>
 export const mainSaying = (word: string): string =>
   `declare const process: { argv: string[]; exitCode: number }\ndeclare const console: { log(...words: unknown[]): void }\nconsole.log('${word}', process.argv.slice(2).join('|'))\nif (process.argv[2] === 'fail') process.exitCode = 4\n`
 
-export const env = (at = clone) => ({
-  PATH: `${join(at, 'bin')}${delimiter}${process.env.PATH}`,
+export const env = (clonePath = clone) => ({
+  PATH: `${join(clonePath, 'bin')}${delimiter}${process.env.PATH}`,
   HOME: process.env.HOME ?? '/',
 })
 
 export const newCloneForEachTest = (): void => {
   beforeAll(() => {
-    prepared = makeClone()
+    prepared = createClone()
     fresh = spawnSync(join(prepared, 'quorate'), ['fail', 'a b', '--c'], {
       encoding: 'utf8',
       env: env(prepared),
@@ -69,7 +69,7 @@ export const newCloneForEachTest = (): void => {
   })
 
   beforeEach(() => {
-    clone = makeClone()
+    clone = createClone()
   })
   afterEach(() => rmSync(clone, { recursive: true, force: true }))
   afterAll(() => rmSync(prepared, { recursive: true, force: true }))

@@ -8,7 +8,7 @@ const src = resolve(import.meta.dirname, '../../src')
  * Everything that `quorate --help` loads: static imports from main.ts on, without types and
  * import().
  */
-const loaded = () => {
+const listLoadedModules = () => {
   const files = new Set<string>()
   const packages = new Set<string>()
 
@@ -39,7 +39,7 @@ const loaded = () => {
 }
 
 describe('quorate --help', () => {
-  const { files, packages } = loaded()
+  const { files, packages } = listLoadedModules()
   it('loads the table of commands', () => expect(files).toContain('cli/commands/up.ts'))
   it('loads no package except the parser', () => expect(packages).toEqual(['commander']))
   it('loads nothing of --debug', () =>

@@ -4,15 +4,15 @@ import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved } from './sample.js'
 import { cli } from './terminal.js'
 
-const look = (more = {}) => ({
+const buildStatus = (overrides = {}) => ({
   cluster: demo,
   observed: sampleObserved(),
   checks: sampleChecks,
-  ...more,
+  ...overrides,
 })
 
-const printed = async (more) =>
-  (await cli(['status'], { operations: { status: async () => look(more) } })).out
+const printStatus = async (overrides) =>
+  (await cli(['status'], { operations: { status: async () => buildStatus(overrides) } })).out
 
 const item = (machine, kind, sizeBytes) => ({
   machine,
@@ -22,7 +22,7 @@ const item = (machine, kind, sizeBytes) => ({
   since: '2026-01-02T03:04:05.000Z',
 })
 
-const withItems = (...items) => printed({ setAside: { items, unknown: [] } })
+const printWithItems = (...items) => printStatus({ setAside: { items, unknown: [] } })
 
 it('proposes a fence for a node that does not report, unless it is fenced', async () => {
   const observed = sampleObserved(['w-1'])
@@ -31,34 +31,34 @@ it('proposes a fence for a node that does not report, unless it is fenced', asyn
     { reason: 'NodeStatusUnknown' },
   )
 
-  expect(await printed({ observed })).toContain('quorate machine fence w-1')
+  expect(await printStatus({ observed })).toContain('quorate machine fence w-1')
 
   node.fenced = true
-  expect(await printed({ observed })).not.toContain('machine fence')
+  expect(await printStatus({ observed })).not.toContain('machine fence')
 })
 
 it('sums up what is set aside, without the originals of hosts', async () => {
   const original = item('w-1', 'original', 2 ** 30)
   expect(
-    await withItems(
+    await printWithItems(
       item('cp-1', 'etcd', 2 ** 26),
       item('cp-1', 'files', 4096),
       item('cp-2', 'etcd', 2 ** 26),
       original,
     ),
   ).toContain('Set aside on cp-1 and cp-2: 3 items, 128 MiB. To see them: quorate set-aside list\n')
-  expect(await withItems(item('cp-1', 'files', 4096))).toContain(
+  expect(await printWithItems(item('cp-1', 'files', 4096))).toContain(
     'Set aside on cp-1: 1 item, less than 1 MiB.',
   )
-  expect(await withItems(original)).not.toContain('set-aside')
+  expect(await printWithItems(original)).not.toContain('set-aside')
 })
 
-it('asks only machines that respond for what is set aside, and names those that fail', async () => {
-  const asked = []
+it('queries only machines that respond for what is set aside, and names those that fail', async () => {
+  const queriedMachines = []
 
-  const machineOf = (name) => ({
+  const getMachine = (name) => ({
     sh: async () => {
-      asked.push(name)
+      queriedMachines.push(name)
       if (name === 'cp-2') throw new Error('the disk hangs')
 
       return {
@@ -68,14 +68,16 @@ it('asks only machines that respond for what is set aside, and names those that 
   })
 
   const setAside = await querySetAside(
-    machineOf,
+    getMachine,
     sampleObserved(['w-1']),
     new AbortController().signal,
   )
 
-  expect(asked).toEqual(demo.machines.map(({ name }) => name).filter((name) => name !== 'w-1'))
+  expect(queriedMachines).toEqual(
+    demo.machines.map(({ name }) => name).filter((name) => name !== 'w-1'),
+  )
   expect(setAside.unknown).toEqual([{ machine: 'cp-2', reason: 'the disk hangs' }])
-  expect(await printed({ setAside })).toMatch(
+  expect(await printStatus({ setAside })).toMatch(
     /Set aside on cp-1: 1 item, 2 MiB\..*\n {2}Could not see what is set aside on cp-2\./,
   )
 })
@@ -87,15 +89,15 @@ it.each([
   ['status -w -o json', true],
   ['status -o wide', true],
 ])('%s leaves out the search for what is set aside: %s', async (line, expected) => {
-  const stop = new AbortController()
-  const given = []
+  const controller = new AbortController()
+  const receivedOptions = []
 
   const status = async (_, { withoutSetAside }) => {
-    given.push(withoutSetAside)
-    if (line.includes('-w')) stop.abort()
-    return look()
+    receivedOptions.push(withoutSetAside)
+    if (line.includes('-w')) controller.abort()
+    return buildStatus()
   }
 
-  await cli(line.split(' '), { operations: { status }, host: { signal: stop.signal } })
-  expect(given).toEqual([expected])
+  await cli(line.split(' '), { operations: { status }, host: { signal: controller.signal } })
+  expect(receivedOptions).toEqual([expected])
 })

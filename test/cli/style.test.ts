@@ -5,7 +5,7 @@ import { formatTable } from '../../src/cli/output/table.js'
 import { formatSourceLine } from '../../src/cli/source-line.js'
 import { createPalette, displayWidth, stripStyle, truncateTo } from '../../src/cli/style.js'
 
-describe('cutTo', () => {
+describe('truncateTo', () => {
   it('never exceeds the width, and keeps as much text as possible', () => {
     fc.assert(
       fc.property(
@@ -79,17 +79,17 @@ describe('duration', () => {
   ])('an age of %d ms is %s', (ms, text) => expect(formatAge(ms)).toBe(text))
 })
 
-describe('sourceLine', () => {
+describe('formatSourceLine', () => {
   it('marks the word at the column, also after tabs', () => {
     expect(formatSourceLine('\tname: abc', 8)).toEqual({ shown: ' name: abc', caret: 7, length: 3 })
   })
 
   it('keeps the marked word visible in a long line', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 0, max: 600 }), (before) => {
+      fc.property(fc.integer({ min: 0, max: 600 }), (wordsBefore) => {
         const { shown, caret } = formatSourceLine(
-          `${'x '.repeat(before)}WORD ${'y '.repeat(200)}`,
-          before * 2 + 1,
+          `${'x '.repeat(wordsBefore)}WORD ${'y '.repeat(200)}`,
+          wordsBefore * 2 + 1,
         )
 
         expect(shown.slice(caret, caret + 4)).toBe('WORD')

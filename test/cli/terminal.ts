@@ -6,9 +6,9 @@ import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved, sampleResult } from './sample.js'
 
 /** A stream that records its output. */
-export const recorder = (rest: { isTTY?: boolean; columns?: number; rows?: number } = {}) => {
+export const recorder = (options: { isTTY?: boolean; columns?: number; rows?: number } = {}) => {
   const texts: string[] = []
-  return { ...rest, write: (text: string) => texts.push(text), text: () => texts.join('') }
+  return { ...options, write: (text: string) => texts.push(text), text: () => texts.join('') }
 }
 
 /**
@@ -67,12 +67,12 @@ export const screenOf = (
   }
 }
 
-const missing = (): never => {
-  throw problemError('unexpected-error', { reason: 'this test gave no such verb' })
+const throwNotFaked = (): never => {
+  throw problemError('unexpected-error', { reason: 'this test does not fake the operation' })
 }
 
-/** Commands that return the sample cluster. A test replaces the ones that it needs. */
-export const sampleOperations = (replaced: Partial<Operations> = {}): Operations => ({
+/** Operations that return the sample cluster. A test replaces the ones that it needs. */
+export const sampleOperations = (overrides: Partial<Operations> = {}): Operations => ({
   plan: async () => ({
     cluster: demo,
     plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] },
@@ -84,19 +84,19 @@ export const sampleOperations = (replaced: Partial<Operations> = {}): Operations
   check: async () => sampleChecks,
   machines: async () => [],
   kubeconfig: async () => ({ path: '/tmp/kubeconfig', text: 'apiVersion: v1\n' }),
-  ssh: missing,
-  kubectl: missing,
-  drill: missing,
-  heal: missing,
-  evaluate: missing,
-  planFaults: missing,
-  ...replaced,
+  ssh: throwNotFaked,
+  kubectl: throwNotFaked,
+  drill: throwNotFaked,
+  heal: throwNotFaked,
+  evaluate: throwNotFaked,
+  planFaults: throwNotFaked,
+  ...overrides,
 })
 
 /** Runs one command line in this process and records its output. */
 export const cli = async (
   argv: string[],
-  rest: { operations?: Partial<Operations>; host?: Partial<CliHost> } = {},
+  options: { operations?: Partial<Operations>; host?: Partial<CliHost> } = {},
 ) => {
   const out = recorder()
   const err = recorder()
@@ -107,8 +107,8 @@ export const cli = async (
     cwd: '/',
     signal: new AbortController().signal,
     nowMs: Date.now,
-    load: { ...loaders, operations: async () => sampleOperations(rest.operations) },
-    ...rest.host,
+    load: { ...loaders, operations: async () => sampleOperations(options.operations) },
+    ...options.host,
   })
 
   return { status, out: out.text(), err: err.text() }

@@ -10,8 +10,8 @@ export const prepare = (): { file: string; env: NodeJS.ProcessEnv } => {
   const [file, bin] = [join(root, 'prod.yaml'), join(root, 'bin')]
   mkdirSync(bin)
 
-  const refused = 'ssh: connect to host 10.0.0.2 port 22: Connection refused'
-  writeFileSync(join(bin, 'ssh'), `#!/bin/sh\nsleep 0.2\necho '${refused}' >&2\nexit 255\n`, {
+  const sshError = 'ssh: connect to host 10.0.0.2 port 22: Connection refused'
+  writeFileSync(join(bin, 'ssh'), `#!/bin/sh\nsleep 0.2\necho '${sshError}' >&2\nexit 255\n`, {
     mode: 0o755,
   })
 

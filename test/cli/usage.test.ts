@@ -3,7 +3,7 @@ import { builtInCluster, smallCluster } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { cli, recorder } from './terminal.js'
 
-describe('wrong usage ends with one message that has a code and a remedy, status 2, and nothing on stdout', () => {
+describe('wrong usage ends with one message that has a code and a hint, status 2, and nothing on stdout', () => {
   const cases: [string[], string, string][] = [
     [['stats'], 'Q4901', 'quorate status'],
     [['kubeclt', 'get', 'pods'], 'Q4901', 'quorate kubectl'],
@@ -34,6 +34,7 @@ describe('wrong usage ends with one message that has a code and a remedy, status
 
   it.each(cases)('%j', async (argv, code, hint) => {
     const { status, out, err } = await cli(argv)
+
     expect(status).toBe(2)
     expect(out).toBe('')
     expect(err).toContain(`error ${code}:`)
@@ -54,70 +55,73 @@ describe('quorate explain', () => {
   })
 })
 
-describe('arguments for another program', () => {
+describe('arguments for another tool', () => {
   it('are passed unchanged to kubectl, including flags that quorate also has', async () => {
-    let seen: readonly string[] = []
+    let receivedArgs: readonly string[] = []
     const { status } = await cli(
       ['kubectl', 'get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'],
       {
         operations: {
           kubectl: async (_file, args) => {
-            seen = args
+            receivedArgs = args
             return 7
           },
         },
       },
     )
 
-    expect(seen).toEqual(['get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'])
+    expect(receivedArgs).toEqual(['get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'])
     expect(status).toBe(7)
   })
 
   it('can begin with a flag of kubectl', async () => {
-    const seen: unknown[] = []
-    const kubectl = async (...given: unknown[]): Promise<number> => seen.push(given.slice(0, 2))
+    const calls: unknown[] = []
+    const kubectl = async (...args: unknown[]): Promise<number> => calls.push(args.slice(0, 2))
     await cli(['kubectl', '-n', 'kube-system', 'get', 'pods'], { operations: { kubectl } })
     await cli(['kubectl', '--file', 'prod.yaml', '--context=x', 'get', 'pods', '--file', 'y'], {
       operations: { kubectl },
     })
 
-    expect(seen).toEqual([
+    expect(calls).toEqual([
       [undefined, ['-n', 'kube-system', 'get', 'pods']],
       ['prod.yaml', ['--context=x', 'get', 'pods', '--file', 'y']],
     ])
   })
 
-  it("are separated from quorate's flags by the first word", async () => {
-    let asked: unknown
+  it("are separated from quorate's flags by the first argument", async () => {
+    let sshCall: unknown
     await cli(['ssh', '--file', 'prod.yaml', 'cp-1', 'ls', '--file', 'x'], {
       operations: {
         ssh: async (file, machine, command) => {
-          asked = { file, machine, command }
+          sshCall = { file, machine, command }
           return 0
         },
       },
     })
 
-    expect(asked).toEqual({ file: 'prod.yaml', machine: 'cp-1', command: ['ls', '--file', 'x'] })
+    expect(sshCall).toEqual({ file: 'prod.yaml', machine: 'cp-1', command: ['ls', '--file', 'x'] })
   })
 
-  it('can follow two hyphens with ssh, as in remedies', async () => {
-    let asked: unknown
+  it('can follow two hyphens with ssh, as in hints', async () => {
+    let sshCall: unknown
     await cli(['ssh', 'cp-1', '--', 'journalctl', '-u', 'kubelet', '-n', '50'], {
       operations: {
         ssh: async (_file, machine, command) => {
-          asked = { machine, command }
+          sshCall = { machine, command }
           return 0
         },
       },
     })
 
-    expect(asked).toEqual({ machine: 'cp-1', command: ['journalctl', '-u', 'kubelet', '-n', '50'] })
+    expect(sshCall).toEqual({
+      machine: 'cp-1',
+      command: ['journalctl', '-u', 'kubelet', '-n', '50'],
+    })
   })
 })
 
 describe('the cluster file', () => {
-  it('of the built-in cluster is written by quorate init, as the remedy says', async () => {
+  it('of the built-in cluster is written by quorate init, as the hint says', async () => {
     const { err } = await cli(['machine', 'add', 'w-3'])
     const [, command = ''] = /: quorate (.*) > cluster.yaml/.exec(err) ?? []
     const { cluster } = loadCluster((await cli(command.split(' '))).out, 'cluster.yaml')
@@ -135,10 +139,10 @@ describe('the cluster file', () => {
   })
 
   it('can follow the names of the machines', async () => {
-    const seen: unknown[] = []
+    const calls: unknown[] = []
 
     const prepareRemove = async (file: string, machines: readonly string[]): Promise<never> => {
-      seen.push([file, machines])
+      calls.push([file, machines])
       throw new Error('enough')
     }
 
@@ -147,31 +151,31 @@ describe('the cluster file', () => {
       operations: { prepareRemove },
     })
 
-    expect(seen).toEqual([
+    expect(calls).toEqual([
       ['prod.yaml', ['w-1', 'w-2']],
       ['prod.yaml', ['w-1']],
     ])
     expect((await cli(['machine', 'add', 'cluster.yaml'])).err).toContain('machine is missing')
   })
 
-  const fileSeen = async (argv: string[], env: Record<string, string> = {}) => {
-    let seen: string | undefined = 'nothing'
+  const resolveFile = async (argv: string[], env: Record<string, string> = {}) => {
+    let receivedFile: string | undefined = 'nothing'
     await cli(argv, {
       host: { env },
       operations: {
         check: async (file) => {
-          seen = file
+          receivedFile = file
           return []
         },
       },
     })
 
-    return seen
+    return receivedFile
   }
 
   it('is the argument, otherwise QUORATE_FILE, otherwise the built-in cluster', async () => {
-    expect(await fileSeen(['check', 'a.yaml'], { QUORATE_FILE: 'b.yaml' })).toBe('a.yaml')
-    expect(await fileSeen(['check'], { QUORATE_FILE: 'b.yaml' })).toBe('b.yaml')
-    expect(await fileSeen(['check'])).toBeUndefined()
+    expect(await resolveFile(['check', 'a.yaml'], { QUORATE_FILE: 'b.yaml' })).toBe('a.yaml')
+    expect(await resolveFile(['check'], { QUORATE_FILE: 'b.yaml' })).toBe('b.yaml')
+    expect(await resolveFile(['check'])).toBeUndefined()
   })
 })

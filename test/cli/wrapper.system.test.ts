@@ -7,7 +7,7 @@ import { clone, env, newCloneForEachTest } from './small-clone.js'
 newCloneForEachTest()
 
 describe('./quorate on a fresh clone', () => {
-  describe.skipIf(process.getuid?.() !== 0)('of another user than root', () => {
+  describe.skipIf(process.getuid?.() !== 0)('of a non-root user', () => {
     const nobody = 65_534
 
     const prepare = (uid?: number) =>
@@ -23,19 +23,21 @@ describe('./quorate on a fresh clone', () => {
 
     it('belongs to its owner after a run with sudo', () => {
       mkdirSync(join(clone, '.quorate'))
-      const first = prepare()
-      expect(first.status, first.stderr).toBe(0)
+      const rootRun = prepare()
+
+      expect(rootRun.status, rootRun.stderr).toBe(0)
       for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules']) {
         expect(statSync(join(clone, path)).uid).toBe(nobody)
       }
       expect(prepare(nobody).status).toBe(0)
     })
 
-    it('names the command that returns files of root', () => {
+    it('names the command that fixes files owned by root', () => {
       mkdirSync(join(clone, '.quorate'))
-      const refused = prepare(nobody)
-      expect(refused.status).toBe(1)
-      expect(refused.stderr).toBe(
+      const result = prepare(nobody)
+
+      expect(result.status).toBe(1)
+      expect(result.stderr).toBe(
         `quorate: .quorate belongs to root: run sudo chown -R nobody '${clone}'\n`,
       )
     })

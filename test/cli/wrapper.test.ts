@@ -24,16 +24,16 @@ const usePrepared = (): void => {
 
 const run = (
   args: string[] = [],
-  more: Record<string, string> = {},
+  extraEnv: Record<string, string> = {},
   cwd = clone,
 ): SpawnSyncReturns<string> =>
-  spawnSync(join(clone, 'quorate'), args, { encoding: 'utf8', cwd, env: { ...env(), ...more } })
+  spawnSync(join(clone, 'quorate'), args, { encoding: 'utf8', cwd, env: { ...env(), ...extraEnv } })
 
 const touch = (file: string, seconds: number) =>
   utimesSync(join(clone, file), Date.now() / 1000 + seconds, Date.now() / 1000 + seconds)
 
-const npmCalls = (at = clone) =>
-  existsSync(join(at, 'npm-calls')) ? readFileSync(join(at, 'npm-calls'), 'utf8') : ''
+const readNpmCalls = (clonePath = clone) =>
+  existsSync(join(clonePath, 'npm-calls')) ? readFileSync(join(clonePath, 'npm-calls'), 'utf8') : ''
 
 describe('./quorate on a fresh clone', () => {
   it('installs, compiles, reports this on stderr, and passes on arguments and status', () => {
@@ -41,7 +41,7 @@ describe('./quorate on a fresh clone', () => {
     expect(fresh.status).toBe(4)
     expect(fresh.stderr).toContain('installing Node packages')
     expect(fresh.stderr).toContain('compiling')
-    expect(npmCalls(prepared)).toMatch(/^ci --include=dev/)
+    expect(readNpmCalls(prepared)).toMatch(/^ci --include=dev/)
     expect(
       readdirSync(join(prepared, '.quorate')).filter((name) => name.startsWith('dist')),
     ).toEqual([])
@@ -49,17 +49,17 @@ describe('./quorate on a fresh clone', () => {
 
   it('does nothing the second time, from any directory and through a link', () => {
     usePrepared()
-    const second = run(['x'])
-    expect([second.stdout, second.stderr]).toEqual(['one x\n', ''])
+    const secondRun = run(['x'])
+    expect([secondRun.stdout, secondRun.stderr]).toEqual(['one x\n', ''])
 
     symlinkSync(join(clone, 'quorate'), join(clone, 'bin/q'))
-    const linked = spawnSync(join(clone, 'bin/q'), ['y'], {
+    const linkedRun = spawnSync(join(clone, 'bin/q'), ['y'], {
       encoding: 'utf8',
       cwd: '/',
       env: env(),
     })
 
-    expect([linked.stdout, linked.stderr]).toEqual(['one y\n', ''])
+    expect([linkedRun.stdout, linkedRun.stderr]).toEqual(['one y\n', ''])
   })
 
   it('compiles again after a changed or deleted file, and removes old output', () => {
@@ -83,18 +83,19 @@ describe('./quorate on a fresh clone', () => {
     usePrepared()
     touch('package-lock.json', 5)
     run()
-    expect(npmCalls().trim().split('\n')).toHaveLength(2)
+
+    expect(readNpmCalls().trim().split('\n')).toHaveLength(2)
   })
 
-  it('keeps the old program and fails if the sources do not compile', () => {
+  it('keeps the previous build and fails if the sources do not compile', () => {
     usePrepared()
     writeFileSync(join(clone, 'src/cli/main.ts'), 'const x: number = "text"\n')
     touch('src/cli/main.ts', 5)
 
-    const broken = run()
-    expect(broken.status).toBe(1)
-    expect(broken.stdout).toBe('')
-    expect(broken.stderr).toContain('do not compile')
+    const failedRun = run()
+    expect(failedRun.status).toBe(1)
+    expect(failedRun.stdout).toBe('')
+    expect(failedRun.stderr).toContain('do not compile')
     expect(run([], { QUORATE_NO_BUILD: '1' }).stdout).toBe('one \n')
   })
 
@@ -118,12 +119,12 @@ describe('./quorate on a fresh clone', () => {
       )
 
       spawnSync('tar', ['-C', join(clone, 'made'), '-czf', join(clone, 'node.tar.gz'), 'node-v24'])
-      const found = createHash('sha256')
+      const actualDigest = createHash('sha256')
         .update(readFileSync(join(clone, 'node.tar.gz')))
         .digest('hex')
       const lines = ['x64', 'arm64'].map(
         (arch) =>
-          `https://nodejs.org/dist/v24/node-v24-linux-${arch}.tar.gz sha256:${digest ?? found}\n`,
+          `https://nodejs.org/dist/v24/node-v24-linux-${arch}.tar.gz sha256:${digest ?? actualDigest}\n`,
       )
 
       writeFileSync(join(clone, 'bundle/releases.sum'), lines.join(''))
@@ -131,24 +132,25 @@ describe('./quorate on a fresh clone', () => {
 
     it('downloads Node into the clone, once', () => {
       serve()
-      const first = run(['x'])
-      expect([first.status, first.stdout], first.stderr).toEqual([0, 'one x\n'])
-      expect(first.stderr).toContain('Node 18.20.4 is too old: 20.19 or newer is needed')
+      const initialRun = run(['x'])
+      expect([initialRun.status, initialRun.stdout], initialRun.stderr).toEqual([0, 'one x\n'])
+      expect(initialRun.stderr).toContain('Node 18.20.4 is too old: 20.19 or newer is needed')
 
-      const second = run(['y'])
-      expect([second.stdout, second.stderr]).toEqual(['one y\n', ''])
+      const secondRun = run(['y'])
+      expect([secondRun.stdout, secondRun.stderr]).toEqual(['one y\n', ''])
     })
 
     it('does not use a file with another digest, and names the next step', () => {
       serve('0'.repeat(64))
-      const refused = run()
-      expect([refused.status, refused.stdout]).toEqual([1, ''])
-      expect(refused.stderr).toContain('another digest')
-      expect(refused.stderr).toContain('install Node 20.19 or newer by hand')
+      const result = run()
+
+      expect([result.status, result.stdout]).toEqual([1, ''])
+      expect(result.stderr).toContain('another digest')
+      expect(result.stderr).toContain('install Node 20.19 or newer by hand')
       expect(
         readdirSync(join(clone, '.quorate')).filter((name) => name.startsWith('node')),
       ).toEqual([])
-      expect(npmCalls()).toBe('')
+      expect(readNpmCalls()).toBe('')
     })
   })
 
@@ -163,12 +165,12 @@ describe('./quorate on a fresh clone', () => {
       child.stdout.on('data', (data) => {
         out += data
       })
-      return new Promise<{ out: string; status: number | null }>((done) =>
-        child.on('close', (status) => done({ out, status })),
+      return new Promise<{ out: string; status: number | null }>((resolve) =>
+        child.on('close', (status) => resolve({ out, status })),
       )
     })
 
     expect(await Promise.all(runs)).toEqual([1, 2, 3].map(() => ({ out: 'one z\n', status: 0 })))
-    expect(npmCalls().trim().split('\n')).toHaveLength(1)
+    expect(readNpmCalls().trim().split('\n')).toHaveLength(1)
   })
 })

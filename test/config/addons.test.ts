@@ -84,9 +84,9 @@ describe('add-ons in the cluster file', () => {
     ['https://example.com/all.yaml', 'a URL'],
     ['chart', 'a directory'],
     ['empty.yaml', 'an empty file'],
-  ])('say what a manifest is instead of %s', (path, found) => {
+  ])('say what a manifest is instead of %s', (path, description) => {
     expect(load({ manifests: [path] }).problems).toMatchObject([
-      { data: { found, expected: expect.stringContaining('YAML or JSON file') } },
+      { data: { found: description, expected: expect.stringContaining('YAML or JSON file') } },
     ])
   })
 

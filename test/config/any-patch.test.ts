@@ -27,19 +27,21 @@ it.each([
 })
 
 it('an upgrade goes to any patch of the next minor version, and by default to a pinned one', () => {
-  const target = (from: string, to?: string) =>
+  const chooseTarget = (from: string, to?: string) =>
     chooseVersion(from, undefined, { to, back: false }).to
 
-  expect([target('v1.34.3', 'v1.35.12'), target('v1.35.12'), target('v1.37.3', 'v1.37.4')]).toEqual(
-    ['v1.35.12', 'v1.36.3', 'v1.37.4'],
-  )
-  expect(() => target('v1.34.3', 'v1.36.3')).toThrow('Q4150')
+  expect([
+    chooseTarget('v1.34.3', 'v1.35.12'),
+    chooseTarget('v1.35.12'),
+    chooseTarget('v1.37.3', 'v1.37.4'),
+  ]).toEqual(['v1.35.12', 'v1.36.3', 'v1.37.4'])
+  expect(() => chooseTarget('v1.34.3', 'v1.36.3')).toThrow('Q4150')
 
-  const naming = (next: string) =>
+  const errorSuggesting = (next: string) =>
     expect.objectContaining({
       problem: expect.objectContaining({ data: expect.objectContaining({ next }) }),
     })
 
-  expect(() => target('v1.34.3')).toThrow(naming('v1.35'))
-  expect(() => target('v1.37.3')).toThrow(naming('v1.37'))
+  expect(() => chooseTarget('v1.34.3')).toThrow(errorSuggesting('v1.35'))
+  expect(() => chooseTarget('v1.37.3')).toThrow(errorSuggesting('v1.37'))
 })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { loadCluster } from '../../src/config/load.js'
-import { getProblemTexts as textOf } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 
 const file = `apiVersion: quorate.dev/v1alpha1
 kind: Cluster
@@ -16,7 +16,7 @@ spec:
   - { name: cp-1, address: 10.99.0.21, zone: a, roles: [control-plane, etcd] }
 `
 
-const loaded = (from, to) => {
+const loadEdited = (from, to) => {
   expect(file).toMatch(from)
   return loadCluster(file.replace(from, to), '/cluster.yaml')
 }
@@ -35,13 +35,13 @@ describe('a cluster file as people type it', () => {
     ['any character in a comment', 'spec:', 'spec: # a\u00a0\u201cb\u201d'],
   ])('means the same with %s', (_, from, to) => {
     expect(cluster).toBeDefined()
-    expect(loaded(from, to).cluster).toEqual(cluster)
+    expect(loadEdited(from, to).cluster).toEqual(cluster)
   })
 
   it('adds a v to no other value with the name kubernetesVersion', () => {
-    const own =
+    const machineFields =
       'zone: a, labels: { kubernetesVersion: 1.37.3 }, kubelet: { config: { kubernetesVersion: 1.37.3 } }'
-    expect(loaded('zone: a', own).cluster.machines[0]).toMatchObject({
+    expect(loadEdited('zone: a', machineFields).cluster.machines[0]).toMatchObject({
       labels: { kubernetesVersion: '1.37.3' },
       kubelet: { config: { kubernetesVersion: '1.37.3' } },
     })
@@ -69,8 +69,8 @@ describe('a cluster file as people type it', () => {
 
   it('only warns of the missing password of a login, but not of a value of a chart with the name password', () => {
     const severities = (setting) =>
-      loaded('  machines:', `  ${setting}\n  machines:`).problems.flatMap(({ code, severity }) =>
-        code === 'Q1802' ? [severity] : [],
+      loadEdited('  machines:', `  ${setting}\n  machines:`).problems.flatMap(
+        ({ code, severity }) => (code === 'Q1802' ? [severity] : []),
       )
 
     const password = 'password: { file: absent }'
@@ -84,9 +84,9 @@ describe('a cluster file as people type it', () => {
     ).toEqual(['error'])
   })
 
-  it('keeps the spelling of numbers and truth values in flags and names', () => {
+  it('keeps the spelling of numbers and booleans in flags and names', () => {
     const flags = '{ a: 8589934592, b: 0640, c: 1.10, d: false, e: 1e3, f: 9007199254740993 }'
-    expect(loaded('{ event-ttl: 2h }', flags).cluster.extraArgs.apiServer).toEqual({
+    expect(loadEdited('{ event-ttl: 2h }', flags).cluster.extraArgs.apiServer).toEqual({
       a: '8589934592',
       b: '0640',
       c: '1.10',
@@ -94,7 +94,7 @@ describe('a cluster file as people type it', () => {
       e: '1e3',
       f: '9007199254740993',
     })
-    expect(loaded('zone: a', 'zone: 01').cluster.machines[0].zone).toBe('01')
+    expect(loadEdited('zone: a', 'zone: 01').cluster.machines[0].zone).toBe('01')
   })
 
   it.each([
@@ -112,10 +112,10 @@ describe('a cluster file as people type it', () => {
       '10:33',
       'no-break or wide space (U+00A0)',
     ],
-    ['a space without width', 'demo', 'de\u200bmo', '3:21', 'invisible character (U+200B)'],
+    ['a zero-width space', 'demo', 'de\u200bmo', '3:21', 'invisible character (U+200B)'],
     ['typographic quotes', '2h', '\u201c2h\u201d', '10:31', 'typographic quote'],
-    ['a dash of a word CPU', '- {', '\u2013 {', '12:3', 'typographic dash'],
-    ['a fence', /^/, 'Use this:\n```yaml\n', '2:1', 'fence of Markdown'],
+    ['a dash from a word processor', '- {', '\u2013 {', '12:3', 'typographic dash'],
+    ['a code fence', /^/, 'Use this:\n```yaml\n', '2:1', 'Markdown code fence'],
     ['CR alone', /\n/g, '\r', '1:33', 'ends with CR alone'],
     [
       'an IPv6 address',
@@ -126,9 +126,12 @@ describe('a cluster file as people type it', () => {
     ],
     ['a flag with dashes', 'event-ttl', '--event-ttl', '10:20', 'a flag without leading dashes'],
   ])('names %s as the cause', (_, from, to, position, cause) => {
-    const errors = loaded(from, to).problems.filter(({ severity }) => severity === 'error')
+    const errors = loadEdited(from, to).problems.filter(({ severity }) => severity === 'error')
     expect(
-      errors.map((error) => [`${error.at.line}:${error.at.column}`, textOf(error).message]),
+      errors.map((error) => [
+        `${error.at.line}:${error.at.column}`,
+        getProblemTexts(error).message,
+      ]),
     ).toEqual([[position, expect.stringContaining(cause)]])
   })
 })

@@ -34,12 +34,12 @@ const check = {
   fall: 2,
 }
 
-const half = { ...check, intervalMs: 500, fastIntervalMs: 250, timeoutMs: 500 }
+const halfSecondCheck = { ...check, intervalMs: 500, fastIntervalMs: 250, timeoutMs: 500 }
 
 describe('formulas', () => {
   // Outages that were measured with these settings are within the predictions.
   const measured: [string, OutageSpan, number, number][] = [
-    ['virtual IP, silent holder, adverts of 0.1 s', virtualIpMoveMs(fast), 240, 320],
+    ['virtual IP, unreachable holder, adverts of 0.1 s', virtualIpMoveMs(fast), 240, 320],
     ['virtual IP, handed over, adverts of 0.1 s', virtualIpHandOverMs(fast), 0, 40],
     ['proxy of the holder gone, checks of 1 s x 2', proxyStoppedMs(standard), 1600, 1600],
     ['proxy of the holder frozen, checks of 1 s x 2', proxyFrozenMs(standard), 2600, 2600],
@@ -51,7 +51,7 @@ describe('formulas', () => {
     ],
     [
       'API server cut off, checks of 0.5 s x 2',
-      backendDetectMs({ ...standard, backendCheck: half }),
+      backendDetectMs({ ...standard, backendCheck: halfSecondCheck }),
       1250,
       1250,
     ],
@@ -113,12 +113,12 @@ describe('profiles', () => {
 })
 
 describe('predictOutages', () => {
-  const row = (cluster: Cluster, failure: RegExp) =>
+  const findOutage = (cluster: Cluster, failure: RegExp) =>
     predictOutages(cluster).find((outage) => failure.test(outage.failure))
 
   it('returns all rows for the built-in cluster, each within its limits', () => {
     const rows = predictOutages(defaultCluster())
-    expect(rows.map((one) => one.failure)).toEqual([
+    expect(rows.map((outage) => outage.failure)).toEqual([
       'API server killed',
       'API server frozen',
       'haproxy killed',
@@ -153,36 +153,38 @@ describe('predictOutages', () => {
   })
 
   it('predicts the same outage for pods as for other clients if they use the balancer', () => {
-    const pods = (more: Partial<Cluster>) => row({ ...defaultCluster(), ...more }, /^pods that use/)
-    const holder = row(defaultCluster(), /virtual-IP holder/)
-    const leader = row(defaultCluster(), /control plane with the etcd leader/)
-    expect(pods({})?.highMs).toBe(Math.max(holder?.highMs ?? 0, leader?.highMs ?? 0))
+    const findPodOutage = (overrides: Partial<Cluster>) =>
+      findOutage({ ...defaultCluster(), ...overrides }, /^pods that use/)
+    const holder = findOutage(defaultCluster(), /virtual-IP holder/)
+    const leader = findOutage(defaultCluster(), /control plane with the etcd leader/)
+    expect(findPodOutage({})?.highMs).toBe(Math.max(holder?.highMs ?? 0, leader?.highMs ?? 0))
     for (const balancer of ['node-local', 'external'] as const) {
-      expect(pods({ balancer })?.highMs).toBe(
-        row({ ...defaultCluster(), balancer }, /control plane with the etcd leader/)?.highMs,
+      expect(findPodOutage({ balancer })?.highMs).toBe(
+        findOutage({ ...defaultCluster(), balancer }, /control plane with the etcd leader/)?.highMs,
       )
     }
 
     const [first] = controlPlanes(defaultCluster())
     const endpoint = { ...defaultCluster().endpoint, address: first?.address ?? '' }
-    expect(pods({ balancer: 'node-local', endpoint })?.highMs).toBe(
-      pods({ balancer: 'node-local' })?.highMs,
+    expect(findPodOutage({ balancer: 'node-local', endpoint })?.highMs).toBe(
+      findPodOutage({ balancer: 'node-local' })?.highMs,
     )
   })
 
   it('allows for the slower checks of nginx', () => {
-    const frozenMs = (balancer) => row({ ...defaultCluster(), balancer }, /server frozen/)?.highMs
+    const frozenMs = (balancer) =>
+      findOutage({ ...defaultCluster(), balancer }, /server frozen/)?.highMs
     expect(frozenMs('nginx-keepalived')).toBe(frozenMs('haproxy-keepalived') + 300)
   })
 
   it('shortens the grace period of standard only where nodes reach another API server quickly', () => {
     const cluster = { ...defaultCluster(), timing: 'standard' }
-    const graceOf = (more) => getTiming({ ...cluster, ...more }).node.monitorGraceMs
-    expect([graceOf({}), graceOf({ balancer: 'node-local' })]).toEqual([18_000, 18_000])
+    const getGraceMs = (overrides) => getTiming({ ...cluster, ...overrides }).node.monitorGraceMs
+    expect([getGraceMs({}), getGraceMs({ balancer: 'node-local' })]).toEqual([18_000, 18_000])
     for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived']) {
-      expect(graceOf({ balancer })).toBe(50_000)
+      expect(getGraceMs({ balancer })).toBe(50_000)
     }
-    expect(graceOf({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(
+    expect(getGraceMs({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(
       50_000,
     )
   })
@@ -197,10 +199,10 @@ describe('predictOutages', () => {
           : machine,
       )
 
-    const apart = row(cluster, /virtual-IP holder/)
-    const together = row({ ...cluster, machines }, /virtual-IP holder/)
-    expect(apart?.highMs).toBe(virtualIpMoveMs(fast).highMs)
-    expect(together?.highMs).toBe(
+    const dedicatedOutage = findOutage(cluster, /virtual-IP holder/)
+    const combinedOutage = findOutage({ ...cluster, machines }, /virtual-IP holder/)
+    expect(dedicatedOutage?.highMs).toBe(virtualIpMoveMs(fast).highMs)
+    expect(combinedOutage?.highMs).toBe(
       Math.max(
         virtualIpMoveMs(fast, 3).highMs,
         backendDetectMs(fast).highMs,
@@ -211,16 +213,16 @@ describe('predictOutages', () => {
 
   it('returns an unlimited outage if there is no replacement', () => {
     const cluster = defaultCluster()
-    const one = {
+    const singleBalancer = {
       ...cluster,
       machines: cluster.machines.filter((machine) => machine.name !== 'lb-2'),
     }
 
-    expect(row(one, /virtual-IP holder/)).toMatchObject({
+    expect(findOutage(singleBalancer, /virtual-IP holder/)).toMatchObject({
       highMs: Number.POSITIVE_INFINITY,
       because: expect.stringContaining('balancer'),
     })
-    expect(row(one, /a zone/)?.highMs).toBe(Number.POSITIVE_INFINITY)
+    expect(findOutage(singleBalancer, /a zone/)?.highMs).toBe(Number.POSITIVE_INFINITY)
   })
 
   it("ignores the user's own etcd", () => {

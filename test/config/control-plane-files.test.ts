@@ -19,7 +19,7 @@ import { optionalPatches } from '../../src/render/patches.js'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-files-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
-const planes = (count: number) =>
+const buildControlPlanes = (count: number) =>
   Array.from({ length: count }, (_, i) => ({
     name: `cp-${i}`,
     address: `10.99.0.2${i}`,
@@ -28,13 +28,13 @@ const planes = (count: number) =>
 
 const load = (spec, files = {}) => {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text)
-  const whole = { endpoint: { address: '10.99.0.10' }, machines: planes(3), ...spec }
+  const fullSpec = { endpoint: { address: '10.99.0.10' }, machines: buildControlPlanes(3), ...spec }
   const loaded = loadCluster(
     stringify({
       apiVersion: 'quorate.dev/v1alpha1',
       kind: 'Cluster',
       metadata: { name: 'a' },
-      spec: whole,
+      spec: fullSpec,
     }),
     join(dir, 'c.yaml'),
   )
@@ -48,7 +48,7 @@ const load = (spec, files = {}) => {
 const withFile = (flag: string, text: string, component = 'apiServer') =>
   load({ controlPlane: { files: { [component]: { [flag]: 'f.yaml' } } } }, { 'f.yaml': text })
 
-const keys = (name: string) =>
+const renderEncryptionConfig = (name: string) =>
   `apiVersion: v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n  providers: [{ aescbc: { keys: [{ name: ${name}, secret: c2VjcmV0 }] } }]\n`
 
 it.each([
@@ -67,7 +67,7 @@ it.each([
   ],
   [
     'encryption-provider-config',
-    keys('a').replace('c2VjcmV0', 'not base64'),
+    renderEncryptionConfig('a').replace('c2VjcmV0', 'not base64'),
     /^f.yaml:5:\d+: (?!.*not base64)/,
   ],
 ])('a faulty %s is refused with its own position', (flag, text, expected) =>
@@ -89,14 +89,18 @@ it('an audit log is mounted only if quorate has copied the policy', () => {
     'audit-policy-file',
     'apiVersion: v1\nkind: Policy\nrules: [{ level: None }]',
   )
-  const writes = (one) => mergeComponentParts(one, 'apiServer', one.machines[0]).writes
+  const listWritablePaths = (variant) =>
+    mergeComponentParts(variant, 'apiServer', variant.machines[0]).writes
 
-  expect(writes(cluster)).toEqual(['/var/log/kubernetes/audit'])
+  expect(listWritablePaths(cluster)).toEqual(['/var/log/kubernetes/audit'])
   expect(
-    writes({ ...cluster, extraArgs: { apiServer: { 'audit-log-path': '/srv/audit/log' } } }),
+    listWritablePaths({
+      ...cluster,
+      extraArgs: { apiServer: { 'audit-log-path': '/srv/audit/log' } },
+    }),
   ).toEqual(['/srv/audit'])
   expect(
-    writes(
+    listWritablePaths(
       load({
         controlPlane: {
           extraArgs: { apiServer: { 'audit-policy-file': '/etc/a', 'audit-log-path': '/srv/log' } },
@@ -108,7 +112,7 @@ it('an audit log is mounted only if quorate has copied the policy', () => {
 })
 
 it('a secret file reaches machines, hosted pods and backups, but no record, and outlives its original', async () => {
-  const { cluster } = withFile('encryption-provider-config', keys('a'))
+  const { cluster } = withFile('encryption-provider-config', renderEncryptionConfig('a'))
   const store = { dir: join(dir, 'pki'), readOnly: false }
   expect(JSON.stringify(cluster) + toYaml(cluster)).not.toContain('c2VjcmV0')
   expect(flagFiles(cluster)).toEqual({
@@ -123,19 +127,19 @@ it('a secret file reaches machines, hosted pods and backups, but no record, and 
   rmSync(join(dir, 'f.yaml'))
   expect(await loadPartFiles(cluster, cluster.machines[0], store)).toEqual(files)
   expect((await withPartFiles(cluster, {}, store))['kube-apiserver']).toEqual({
-    'encryption-provider-config': keys('a'),
+    'encryption-provider-config': renderEncryptionConfig('a'),
   })
 
-  writeFileSync(join(dir, 'f.yaml'), keys('b'))
+  writeFileSync(join(dir, 'f.yaml'), renderEncryptionConfig('b'))
   const [, mounted, patch] = await loadPartFiles(cluster, cluster.machines[0], store)
   expect(mounted.path).not.toBe(files[1].path)
   expect(patch.content).not.toBe(files[2].content)
 })
 
 it('a restore takes missing keys from the backup, and refuses other ones', async () => {
-  const { cluster } = withFile('encryption-provider-config', keys('a'))
+  const { cluster } = withFile('encryption-provider-config', renderEncryptionConfig('a'))
   const state = { pki: join(dir, 'restored') }
-  const texts = { 'flags/encryption-provider-config': keys('b') }
+  const texts = { 'flags/encryption-provider-config': renderEncryptionConfig('b') }
   expect(await restoreSecretFiles({ cluster, state }, texts)).toMatchObject([
     { code: 'Q4523', data: { keys: 'aescbc:b for secrets' } },
   ])
@@ -148,7 +152,7 @@ it('a restore takes missing keys from the backup, and refuses other ones', async
   expect(
     (await loadPartFiles(cluster, cluster.machines[0], { dir: state.pki, readOnly: true }))[0]
       .content,
-  ).toBe(keys('b'))
+  ).toBe(renderEncryptionConfig('b'))
 })
 
 it('patches keep their type and the order of their names', () => {
@@ -187,7 +191,7 @@ it('timings follow the flags of etcd', () => {
 it('two members survive no loss, and four survive one', () => {
   const survives = (count: number) =>
     survivesLoss(
-      load({ etcd: { allowEvenMembers: true }, machines: planes(count) }).cluster,
+      load({ etcd: { allowEvenMembers: true }, machines: buildControlPlanes(count) }).cluster,
       'machine',
     ).survives
 
@@ -196,9 +200,9 @@ it('two members survive no loss, and four survive one', () => {
 
 it('a hosted control plane does not get a new file together with a new version', () => {
   const desired = { ...withFile('token-auth-file', 'a,b,1').cluster, hosted: {} }
-  const before = { ...desired, controlPlane: {} }
+  const previous = { ...desired, controlPlane: {} }
   const older = { kubernetesVersion: 'v1.36.3' }
-  const counts = [before, { ...desired, ...older }, { ...before, ...older }].map(
+  const counts = [previous, { ...desired, ...older }, { ...previous, ...older }].map(
     (running) => validateHostedFiles(desired, running).length,
   )
 

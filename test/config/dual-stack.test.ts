@@ -8,7 +8,7 @@ import { findUnsupportedChanges } from '../../src/config/immutable-fields.js'
 import { loadCluster } from '../../src/config/load.js'
 import { listPodCidrs } from '../../src/config/pod-cidr.js'
 import { findFreeIpv6Address } from '../../src/features/dual-stack/model.js'
-import { getProblemTexts as wordsOf } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 import { packageFile } from '../../src/package.js'
 
 const example = readFileSync(packageFile('examples/dual-stack.yaml'), 'utf8')
@@ -19,7 +19,7 @@ const load = (edit = (_spec) => {}) => {
   return loadCluster(stringify(file), 'x.yaml')
 }
 
-const output = (problems) => problems.map((problem) => wordsOf(problem).message)
+const toMessages = (problems) => problems.map((problem) => getProblemTexts(problem).message)
 
 const set = (path: string, value: unknown) => (spec) => {
   const keys = path.split('.')
@@ -54,42 +54,47 @@ it('a node has the same position in both pod subnets', () => {
 
 it.each([
   ['network.ipv6', undefined, 'has no effect without spec.network.ipv6'],
-  ['network.ipv6.podSubnet', '10.0.0.0/8', 'no global or unique local IPv6 subnet'],
+  ['network.ipv6.podSubnet', '10.0.0.0/8', 'not a global or unique local IPv6 subnet'],
   ['network.ipv6.podSubnet', 'fd00:1::/64', 'between a /48 and a /60'],
   ['network.ipv6.podSubnet', 'fd00:1::/60', 'no /64 left for m-1'],
   ['network.ipv6.podSubnet', 'fd00:10:96::/48', 'overlap'],
   ['network.ipv6.serviceSubnet', 'fd00:1::1/112', 'host bits'],
   ['machines.1.ipv6Address', undefined, 'spec.machines[1] has no ipv6Address'],
-  ['machines.1.ipv6Address', 'fe80::1', 'no global or unique local IPv6 address'],
-  ['machines.1.ipv6Address', 'fd00:1::1/64', 'no global or unique local IPv6 address'],
+  ['machines.1.ipv6Address', 'fe80::1', 'not a global or unique local IPv6 address'],
+  ['machines.1.ipv6Address', 'fd00:1::1/64', 'not a global or unique local IPv6 address'],
   ['machines.1.ipv6Address', 'FD00:10:99:0::21', 'as is spec.machines[0].ipv6Address'],
   ['endpoint.ipv6Address', 'fd00:10:96::5', 'which is in spec.network.ipv6.serviceSubnet'],
   ['balancer', 'haproxy-pacemaker', 'not supported with the balancer haproxy-pacemaker'],
   ['kubeProxy', { config: { mode: 'userspace' } }, 'spec.kubeProxy.config.mode is "userspace"'],
 ])('%s: %j is one mistake', (path, value, message) => {
-  expect(output(load(set(path, value)).problems)).toEqual([expect.stringContaining(message)])
+  expect(toMessages(load(set(path, value)).problems)).toEqual([expect.stringContaining(message)])
 })
 
 describe('a running cluster', () => {
-  const refused = (before, after) =>
-    output(findUnsupportedChanges(load(before).cluster, load(after).cluster))
+  const listRefusals = (before, after) =>
+    toMessages(findUnsupportedChanges(load(before).cluster, load(after).cluster))
 
   it('keeps its IPv6 subnets and addresses, however they are spelt', () => {
-    expect(refused(undefined, set('network.ipv6', { podSubnet: 'FD00:10:244:0::/48' }))).toEqual([])
-    expect(refused(undefined, set('endpoint.ipv6Address', undefined))).toEqual([])
-    expect(refused(undefined, set('network.ipv6.podSubnet', 'fd01::/48'))).toEqual([
+    expect(
+      listRefusals(undefined, set('network.ipv6', { podSubnet: 'FD00:10:244:0::/48' })),
+    ).toEqual([])
+    expect(listRefusals(undefined, set('endpoint.ipv6Address', undefined))).toEqual([])
+    expect(listRefusals(undefined, set('network.ipv6.podSubnet', 'fd01::/48'))).toEqual([
       expect.stringContaining('podSubnet'),
     ])
-    expect(refused(undefined, set('machines.0.ipv6Address', 'fd01::1'))).toEqual([
+    expect(listRefusals(undefined, set('machines.0.ipv6Address', 'fd01::1'))).toEqual([
       expect.stringContaining('ipv6Address'),
     ])
 
-    const ipv4 = (spec) => {
+    const removeIpv6 = (spec) => {
       for (const owner of [spec.endpoint, ...spec.machines]) delete owner.ipv6Address
       delete spec.network
     }
 
-    expect([...refused(ipv4, undefined), ...refused(undefined, ipv4)]).toHaveLength(2)
+    expect([
+      ...listRefusals(removeIpv6, undefined),
+      ...listRefusals(undefined, removeIpv6),
+    ]).toHaveLength(2)
   })
 
   it('changes the mode of kube-proxy only to nftables', () => {
@@ -97,7 +102,7 @@ describe('a running cluster', () => {
       set('kubeProxy', { config: { mode } }),
     )
     expect(
-      modes.map((before) => modes.map((after) => refused(before, after).length).join('')),
+      modes.map((before) => modes.map((after) => listRefusals(before, after).length).join('')),
     ).toEqual(['011', '001', '010'])
   })
 })

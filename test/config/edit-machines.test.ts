@@ -19,14 +19,16 @@ const text = `spec:
   dns: { replicas: 2 }
 `
 
-const added = { name: 'w-4', address: '10.0.0.4', zone: 'a', roles: ['worker' as const] }
+const newMachine = { name: 'w-4', address: '10.0.0.4', zone: 'a', roles: ['worker' as const] }
 
 describe('editing the machines in a cluster file', () => {
   it('adds a line after the last machine and changes nothing else', () => {
     const line = '    - { name: w-4, address: 10.0.0.4, zone: a, roles: [worker] }\n'
-    expect(addMachines(text, [added])).toBe(text.replace('  # The end.\n', `${line}  # The end.\n`))
+    expect(addMachines(text, [newMachine])).toBe(
+      text.replace('  # The end.\n', `${line}  # The end.\n`),
+    )
     expect(
-      addMachines(text.slice(0, text.indexOf('\n  # The end.')), [added]).endsWith(
+      addMachines(text.slice(0, text.indexOf('\n  # The end.')), [newMachine]).endsWith(
         `w-3, address: 10.0.0.3, roles: [worker] }\n${line}`,
       ),
     ).toBe(true)
@@ -53,7 +55,7 @@ describe('editing the machines in a cluster file', () => {
     expect(removeMachines(flow, ['a'])).toBe(
       'spec: { machines: [{ name: b, address: 2.2.2.2, roles: [worker] }] }',
     )
-    expect(addMachines(flow, [added])).toContain('2.2.2.2, roles: [worker] }, { name: w-4,')
+    expect(addMachines(flow, [newMachine])).toContain('2.2.2.2, roles: [worker] }, { name: w-4,')
   })
 
   const directory = join(import.meta.dirname, '../../examples')

@@ -11,18 +11,18 @@ import { type Cluster, getTopology } from '../../src/model/cluster.js'
 
 const examples = fileURLToPath(new URL('../../examples/', import.meta.url))
 const names = readdirSync(examples).filter((name) => name.endsWith('.yaml'))
-const own = mkdtempSync(join(tmpdir(), 'quorate-examples-'))
-afterAll(() => rmSync(own, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'quorate-examples-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 
 /** Loads an example in a temporary directory, with the files that its user has to provide. */
 const load = async (name: string): Promise<{ cluster: Cluster; warnings: string[] }> => {
-  cpSync(join(examples, name), join(own, name))
+  cpSync(join(examples, name), join(directory, name))
   for (const file of ['etcd-ca.crt', 'etcd-client.crt']) {
-    writeFileSync(join(own, file), '-----BEGIN CERTIFICATE-----\n')
+    writeFileSync(join(directory, file), '-----BEGIN CERTIFICATE-----\n')
   }
-  writeFileSync(join(own, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
+  writeFileSync(join(directory, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
 
-  const { cluster, problems } = await loadClusterFile(join(own, name))
+  const { cluster, problems } = await loadClusterFile(join(directory, name))
   if (!cluster) throw new Error(JSON.stringify(problems, null, 2))
 
   return { cluster, warnings: problems.map((problem) => problem.code) }
@@ -56,18 +56,21 @@ describe('examples', () => {
     expect(names).toEqual(table.map(([name]) => `${name}.yaml`))
   })
 
-  it.each(table)('%s is %s behind %s', async (name, topology, balancer, warned, machine, zone) => {
-    const { cluster, warnings } = await load(`${name}.yaml`)
-    expect(cluster.name).toBe(name)
-    expect([getTopology(cluster), cluster.balancer, warnings.sort().join(' ')]).toEqual([
-      topology,
-      balancer,
-      warned,
-    ])
-    expect(survivesLoss(cluster, 'machine').survives).toBe(machine)
-    expect(survivesLoss(cluster, 'zone').survives).toBe(zone)
-    expect(predictOutages(cluster).length).toBeGreaterThan(5)
-  })
+  it.each(table)(
+    '%s is %s behind %s',
+    async (name, topology, balancer, warningCodes, survivesMachine, survivesZone) => {
+      const { cluster, warnings } = await load(`${name}.yaml`)
+      expect(cluster.name).toBe(name)
+      expect([getTopology(cluster), cluster.balancer, warnings.sort().join(' ')]).toEqual([
+        topology,
+        balancer,
+        warningCodes,
+      ])
+      expect(survivesLoss(cluster, 'machine').survives).toBe(survivesMachine)
+      expect(survivesLoss(cluster, 'zone').survives).toBe(survivesZone)
+      expect(predictOutages(cluster).length).toBeGreaterThan(5)
+    },
+  )
 
   it.each(names)('%s describes itself and how to start it', (name) => {
     const text = readFileSync(join(examples, name), 'utf8')

@@ -1,4 +1,4 @@
-import { expect, describe as group, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { isMap, parseDocument } from 'yaml'
 import { fieldTable } from '../../src/config/fields.js'
 import { renderInitialClusterFile } from '../../src/config/init.js'
@@ -6,7 +6,7 @@ import { loadCluster } from '../../src/config/load.js'
 import { getProblemTexts } from '../../src/model/codes.js'
 
 /** A file with every field, so that each one can be made invalid. */
-const full = renderInitialClusterFile({
+const completeFile = renderInitialClusterFile({
   name: 'demo',
   controlPlanes: 3,
   workers: 2,
@@ -80,105 +80,116 @@ const fields: { path: Path; value: unknown }[] = []
 const walk = (value: unknown, path: Path): void => {
   if (path.length > 0) fields.push({ path, value })
   if (Array.isArray(value)) {
-    value.forEach((one, i) => void walk(one, [...path, i]))
+    value.forEach((child, i) => void walk(child, [...path, i]))
   } else if (typeof value === 'object' && value !== null) {
-    for (const [key, one] of Object.entries(value)) walk(one, [...path, key])
+    for (const [key, child] of Object.entries(value)) walk(child, [...path, key])
   }
 }
 
-walk(parseDocument(full).toJS(), [])
+walk(parseDocument(completeFile).toJS(), [])
 
-const shown = (path: Path): string =>
+const formatPath = (path: Path): string =>
   path.map((step, i) => (typeof step === 'number' ? `[${step}]` : i ? `.${step}` : step)).join('')
 
-const generic = (path: Path): string => shown(path).replace(/\[\d+\]/g, '[]')
-const named = fields.filter(({ path }) => typeof path.at(-1) === 'string')
+const toGenericPath = (path: Path): string => formatPath(path).replace(/\[\d+\]/g, '[]')
+const namedFields = fields.filter(({ path }) => typeof path.at(-1) === 'string')
 
-const spoilt = (change: (doc: ReturnType<typeof parseDocument>) => void) => {
-  const doc = parseDocument(full)
+const loadEdited = (change: (doc: ReturnType<typeof parseDocument>) => void) => {
+  const doc = parseDocument(completeFile)
   change(doc)
   const text = doc.toString()
   return { text, ...loadCluster(text, 'x.yaml') }
 }
 
 /** Expects a single problem with an existing line and complete text. Returns its code and path. */
-const only = ({ text, problems }: ReturnType<typeof spoilt>) => {
+const expectSingleProblem = ({ text, problems }: ReturnType<typeof loadEdited>) => {
   expect(problems.map((problem) => `${problem.code} ${problem.at?.path}`)).toHaveLength(1)
 
-  const [one] = problems
-  if (!one?.at) throw new Error('no position')
+  const [firstProblem] = problems
+  if (!firstProblem?.at) throw new Error('no position')
 
-  expect(one.at.line).toBeLessThanOrEqual(text.split('\n').length)
+  expect(firstProblem.at.line).toBeLessThanOrEqual(text.split('\n').length)
 
-  const words = getProblemTexts(one)
-  expect(`${words.message}${words.remedy}`).not.toMatch(/\{\w+\}|undefined/)
+  const texts = getProblemTexts(firstProblem)
+  expect(`${texts.message}${texts.remedy}`).not.toMatch(/\{\w+\}|undefined/)
 
   return {
-    code: one.code,
-    path: one.at.path,
-    line: text.split('\n')[one.at.line - 1] ?? '',
-    column: one.at.column,
+    code: firstProblem.code,
+    path: firstProblem.at.path,
+    line: text.split('\n')[firstProblem.at.line - 1] ?? '',
+    column: firstProblem.at.column,
   }
 }
 
-group('every field of the file', () => {
+describe('every field of the file', () => {
   it('is in this test', () => {
     const rows = fieldTable().map((row) => row.path)
-    const here = new Set(fields.map(({ path }) => generic(path)))
+    const testedPaths = new Set(fields.map(({ path }) => toGenericPath(path)))
 
     // Fields that are alternatives of others, and paths that would need files.
-    const left = rows.filter(
+    const untestedPaths = rows.filter(
       (path) =>
-        !here.has(path) &&
+        !testedPaths.has(path) &&
         !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|registries\.\*|statsPage|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
           path,
         ),
     )
 
-    expect(left).toEqual([])
-    expect(loadCluster(full, 'x.yaml').problems).toEqual([])
+    expect(untestedPaths).toEqual([])
+    expect(loadCluster(completeFile, 'x.yaml').problems).toEqual([])
   })
 
-  const kinds = fields.map(({ path, value }) => ({ path, name: shown(path), value }))
-  it.each(kinds)('$name with a value of the wrong type', ({ path, value }) => {
-    const wrong = typeof value === 'object' ? 'a text' : { a: 'mapping' }
-    const { code, path: at } = only(spoilt((doc) => doc.setIn(path, doc.createNode(wrong))))
-    // A mapping instead of a word is an unknown or missing field of the only mapping that is
-    // possible there. A text can be a wrong address.
-    expect(at?.startsWith(shown(path))).toBe(true)
+  const cases = fields.map(({ path, value }) => ({ path, name: formatPath(path), value }))
+  it.each(cases)('$name with a value of the wrong type', ({ path, value }) => {
+    const wrongValue = typeof value === 'object' ? 'a text' : { a: 'mapping' }
+    const { code, path: at } = expectSingleProblem(
+      loadEdited((doc) => doc.setIn(path, doc.createNode(wrongValue))),
+    )
+    // A mapping instead of a string is an unknown or missing field of the only mapping that is
+    // possible there. A string can be a wrong address.
+    expect(at?.startsWith(formatPath(path))).toBe(true)
     expect(['Q1003', 'Q1005', 'Q1006', 'Q1104']).toContain(code)
   })
 
-  it.each(named.map(({ path }) => ({ path, name: shown(path) })))('$name misspelt', ({ path }) => {
-    const key = String(path.at(-1))
-    const typo = `${key.slice(0, -1)}${key.at(-1) === 'x' ? 'y' : 'x'}`
-    const found = only(
-      spoilt((doc) => {
-        const parent = path.length === 1 ? doc.contents : doc.getIn(path.slice(0, -1))
-        if (!isMap(parent)) throw new Error('no mapping')
-        const pair = parent.items.find((item) => String(item.key) === key)
-        if (pair) pair.key = doc.createNode(typo)
-      }),
-    )
+  it.each(namedFields.map(({ path }) => ({ path, name: formatPath(path) })))(
+    '$name misspelt',
+    ({ path }) => {
+      const key = String(path.at(-1))
+      const typo = `${key.slice(0, -1)}${key.at(-1) === 'x' ? 'y' : 'x'}`
+      const problem = expectSingleProblem(
+        loadEdited((doc) => {
+          const parent = path.length === 1 ? doc.contents : doc.getIn(path.slice(0, -1))
+          if (!isMap(parent)) throw new Error('no mapping')
+          const pair = parent.items.find((item) => String(item.key) === key)
+          if (pair) pair.key = doc.createNode(typo)
+        }),
+      )
 
-    expect(found).toMatchObject({ code: 'Q1003', path: shown([...path.slice(0, -1), typo]) })
-    expect(found.line.slice(found.column - 1).startsWith(typo)).toBe(true)
-  })
+      expect(problem).toMatchObject({
+        code: 'Q1003',
+        path: formatPath([...path.slice(0, -1), typo]),
+      })
+      expect(problem.line.slice(problem.column - 1).startsWith(typo)).toBe(true)
+    },
+  )
 
-  it.each(named.map(({ path }) => ({ path, name: shown(path) })))('$name missing', ({ path }) => {
-    const required =
-      fieldTable().find((row) => row.path === generic(path))?.default === 'required' ||
-      ['apiVersion', 'kind'].includes(shown(path))
-    const result = spoilt((doc) => doc.deleteIn(path))
+  it.each(namedFields.map(({ path }) => ({ path, name: formatPath(path) })))(
+    '$name missing',
+    ({ path }) => {
+      const required =
+        fieldTable().find((row) => row.path === toGenericPath(path))?.default === 'required' ||
+        ['apiVersion', 'kind'].includes(formatPath(path))
+      const result = loadEdited((doc) => doc.deleteIn(path))
 
-    if (shown(path) === 'spec.endpoint.address') {
-      expect(only(result).code).toBe('Q1706')
-    } else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path))) {
-      expect(only(result).code).toBe('Q1114')
-    } else if (required) {
-      expect(only(result)).toMatchObject({ code: 'Q1004', path: shown(path) })
-    } else {
-      expect(result.problems.filter((problem) => problem.severity === 'error')).toEqual([])
-    }
-  })
+      if (formatPath(path) === 'spec.endpoint.address') {
+        expect(expectSingleProblem(result).code).toBe('Q1706')
+      } else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(formatPath(path))) {
+        expect(expectSingleProblem(result).code).toBe('Q1114')
+      } else if (required) {
+        expect(expectSingleProblem(result)).toMatchObject({ code: 'Q1004', path: formatPath(path) })
+      } else {
+        expect(result.problems.filter((problem) => problem.severity === 'error')).toEqual([])
+      }
+    },
+  )
 })

@@ -8,7 +8,7 @@ import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { apiServerCount, getTopology } from '../../src/model/cluster.js'
-import { getProblemTexts as words } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 
 const examples = fileURLToPath(new URL('../../examples/hosted/', import.meta.url))
 const directory = mkdtempSync(join(tmpdir(), 'quorate-hosted-'))
@@ -18,30 +18,33 @@ afterAll(() => rmSync(directory, { recursive: true }))
 const read = (name: string): string => readFileSync(join(examples, name), 'utf8')
 
 /** Replaces text. Every replacement must occur in the text. */
-const spoil = (text: string, changes: readonly [string, string][]): string =>
-  changes.reduce((all, [from, to]) => {
-    expect(all).toContain(from)
-    return all.replace(from, to)
+const applyEdits = (text: string, changes: readonly [string, string][]): string =>
+  changes.reduce((result, [from, to]) => {
+    expect(result).toContain(from)
+    return result.replace(from, to)
   }, text)
 
-const told = (
+const listProblems = (
   guest: readonly [string, string][],
   host: readonly [string, string][] = [],
 ): string[] => {
-  writeFileSync(join(directory, 'host.yaml'), spoil(read('host.yaml'), host))
-  const { problems } = loadCluster(spoil(read('guest.yaml'), guest), join(directory, 'guest.yaml'))
+  writeFileSync(join(directory, 'host.yaml'), applyEdits(read('host.yaml'), host))
+  const { problems } = loadCluster(
+    applyEdits(read('guest.yaml'), guest),
+    join(directory, 'guest.yaml'),
+  )
   return problems.map((problem) => {
-    const { message, remedy } = words(problem)
+    const { message, remedy } = getProblemTexts(problem)
     expect(`${message} ${remedy}`).not.toMatch(/\{\w+\}|undefined/)
     return `${problem.code} ${problem.at?.path}`
   })
 }
 
-const hosted = 'spec.controlPlane.hosted'
+const hostedPath = 'spec.controlPlane.hosted'
 
 describe('a hosted control plane', () => {
   it('is valid as in the example', async () => {
-    expect(told([])).toEqual([])
+    expect(listProblems([])).toEqual([])
 
     const { cluster } = await loadClusterFile(join(directory, 'guest.yaml'))
     if (!cluster) throw new Error('no cluster')
@@ -68,19 +71,19 @@ describe('a hosted control plane', () => {
       'names a host that is not there',
       [['cluster: host.yaml', 'cluster: nowhere.yaml']],
       [],
-      [`Q1651 ${hosted}.cluster`],
+      [`Q1651 ${hostedPath}.cluster`],
     ],
     [
       'has a host with a mistake',
       [],
       [['kind: Cluster', 'kind: Clutter']],
-      [`Q1651 ${hosted}.cluster`],
+      [`Q1651 ${hostedPath}.cluster`],
     ],
     [
       'names itself as host',
       [['cluster: host.yaml', 'cluster: guest.yaml']],
       [],
-      [`Q1652 ${hosted}.cluster`],
+      [`Q1652 ${hostedPath}.cluster`],
     ],
     [
       'has a control plane of its own',
@@ -101,17 +104,22 @@ describe('a hosted control plane', () => {
       ['Q1653 spec.machines[3].roles[1]'],
     ],
     [
-      'wants another balancer',
+      'requests another balancer',
       [['  endpoint:', '  balancer: haproxy-keepalived\n  endpoint:']],
       [],
       ['Q1654 spec.balancer'],
     ],
-    ['wants a port outside the range', [['30443', '8188']], [], [`Q1655 ${hosted}.service.port`]],
+    [
+      'requests a port outside the range',
+      [['30443', '8188']],
+      [],
+      [`Q1655 ${hostedPath}.service.port`],
+    ],
     [
       'has an address that the host has no pool for',
       [['NodePort, port: 30443', 'LoadBalancer, address: 10.99.0.200']],
       [],
-      [`Q1656 ${hosted}.service`],
+      [`Q1656 ${hostedPath}.service`],
     ],
     [
       'shares a name with its host',
@@ -138,13 +146,13 @@ describe('a hosted control plane', () => {
       ['Q1660 spec.endpoint.address'],
     ],
     [
-      'shares pods with its host',
+      'shares the pod subnet with its host',
       [['10.245.0.0/16', '10.244.0.0/16']],
       [],
       ['Q1603 spec.network.podSubnet'],
     ],
     [
-      'shares Services with its host',
+      'shares the Service subnet with its host',
       [['10.97.0.0/16', '10.96.0.0/16']],
       [],
       ['Q1661 spec.network.serviceSubnet'],
@@ -153,13 +161,13 @@ describe('a hosted control plane', () => {
       'has an address for a node port',
       [['port: 30443', 'address: 10.99.0.200']],
       [],
-      [`Q1664 ${hosted}.service.address`],
+      [`Q1664 ${hostedPath}.service.address`],
     ],
     [
-      'is reached otherwise than its host',
+      'is accessed differently from its host',
       [['  machines:', '  ssh: { user: root }\n  machines:']],
       [],
-      [`Q1663 ${hosted}.cluster`],
+      [`Q1663 ${hostedPath}.cluster`],
     ],
     [
       'has scheduled backups',
@@ -168,20 +176,20 @@ describe('a hosted control plane', () => {
       ['Q1666 spec.backup'],
     ],
     [
-      'wants more replicas than the host has nodes',
+      'requests more replicas than the host has nodes',
       [['replicas: 3', 'replicas: 5']],
       [],
-      [`Q1662 ${hosted}.cluster`],
+      [`Q1662 ${hostedPath}.cluster`],
     ],
   ]
 
   it.each(table)('%s', (_, guest, host, expected) => {
-    expect(told(guest, host)).toEqual(expected)
+    expect(listProblems(guest, host)).toEqual(expected)
   })
 
   it('can use a port from an extended range of its host cluster', () => {
     expect(
-      told(
+      listProblems(
         [['30443', '8188']],
         [['  machines:', '  network: { nodePortRange: 8100-9999 }\n  machines:']],
       ),
@@ -192,16 +200,16 @@ describe('a hosted control plane', () => {
     const pool: [string, string][] = [
       ['  machines:', '  loadBalancer: { addressPool: [10.99.0.200-10.99.0.205] }\n  machines:'],
     ]
-    expect(told([['NodePort, port: 30443', 'LoadBalancer, address: 10.99.0.200']], pool)).toEqual(
-      [],
-    )
-    expect(told([['NodePort, port: 30443', 'LoadBalancer, address: 10.99.0.206']], pool)).toEqual([
-      `Q1656 ${hosted}.service`,
-    ])
+    expect(
+      listProblems([['NodePort, port: 30443', 'LoadBalancer, address: 10.99.0.200']], pool),
+    ).toEqual([])
+    expect(
+      listProblems([['NodePort, port: 30443', 'LoadBalancer, address: 10.99.0.206']], pool),
+    ).toEqual([`Q1656 ${hostedPath}.service`])
   })
 
   it('reports weaknesses of a host cluster that is not highly available', () => {
-    const host = spoil(read('host.yaml'), [
+    const host = applyEdits(read('host.yaml'), [
       ['zone: b, roles: [control-plane, etcd, balancer, worker]', 'zone: b, roles: [worker]'],
       ['zone: c, roles: [control-plane, etcd, balancer, worker]', 'zone: c, roles: [worker]'],
     ])
@@ -216,9 +224,9 @@ describe('a hosted control plane', () => {
 })
 
 describe('the range of node ports', () => {
-  const range = (text: string): string[] =>
+  const validateRange = (text: string): string[] =>
     loadCluster(
-      spoil(read('host.yaml'), [
+      applyEdits(read('host.yaml'), [
         ['  machines:', `  network: { nodePortRange: ${text} }\n  machines:`],
       ]),
       'host.yaml',
@@ -232,5 +240,5 @@ describe('the range of node ports', () => {
     ['32767-30000', ['Q1657 error ']],
     ['30000..32767', ['Q1657 error ']],
     ['1-70000', ['Q1657 error ']],
-  ])('%s', (text, expected) => expect(range(text)).toEqual(expected))
+  ])('%s', (text, expected) => expect(validateRange(text)).toEqual(expected))
 })

@@ -19,12 +19,12 @@ it('renews certificates before checks warn, and warns before they expire', () =>
     expect([leafMs, renewMs, selfRenewMs, warnMs]).toEqual(
       [leafMs, renewMs, selfRenewMs, warnMs].sort((a, b) => b - a),
     )
-    // Machines look once a minute, and restart programs for up to a minute.
+    // Machines check once a minute, and restart components for up to a minute.
     expect(selfRenewMs).toBeGreaterThan(2 * 60_000)
   }
 })
 
-it('refuses a life in which no certificate can be renewed in time', () => {
+it('refuses a lifetime in which no certificate can be renewed in time', () => {
   for (const seconds of ['60', 'year', '99999999']) {
     expect(() => deriveLifetimes(seconds)).toThrow(/between 240 and/)
   }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { renderInitialClusterFile } from '../../src/config/init.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
-import { getProblemTexts as words } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-load-'))
 afterAll(() => rmSync(directory, { recursive: true }))
@@ -17,24 +17,24 @@ const text = renderInitialClusterFile({
 })
 
 describe('loadClusterFile', () => {
-  const describeError = async (file: string): Promise<string> => {
+  const getLoadError = async (file: string): Promise<string> => {
     const { cluster, problems } = await loadClusterFile(file)
     expect(cluster).toBeUndefined()
     expect(problems.map((problem) => problem.code)).toEqual(['Q1009'])
-    return problems.map((problem) => words(problem).message).join()
+    return problems.map((problem) => getProblemTexts(problem).message).join()
   }
 
   it('reports a missing file', async () => {
-    expect(await describeError(join(directory, 'no.yaml'))).toMatch(/there is no such file$/)
+    expect(await getLoadError(join(directory, 'no.yaml'))).toMatch(/there is no such file$/)
   })
 
   it('reports a directory', async () => {
-    expect(await describeError(directory)).toMatch(/it is a directory$/)
+    expect(await getLoadError(directory)).toMatch(/it is a directory$/)
   })
 
   it('reports a file that is not text', async () => {
     writeFileSync(join(directory, 'bytes.yaml'), Buffer.from([0x6e, 0xff, 0xfe, 0x00]))
-    expect(await describeError(join(directory, 'bytes.yaml'))).toMatch(/it is not UTF-8 text$/)
+    expect(await getLoadError(join(directory, 'bytes.yaml'))).toMatch(/it is not UTF-8 text$/)
   })
 
   it('accepts a byte order mark and CR LF line ends', async () => {
@@ -82,9 +82,9 @@ describe('loadCluster', () => {
   })
 
   it('rejects aliases that expand without limit', () => {
-    const bomb = `a: &a [x, x, x, x, x, x, x, x, x]\n${'bcdefghi'.replace(/./g, (c) => {
-      const before = String.fromCharCode(c.charCodeAt(0) - 1)
-      return `${c}: &${c} [${Array(9).fill(`*${before}`).join(', ')}]\n`
+    const bomb = `a: &a [x, x, x, x, x, x, x, x, x]\n${'bcdefghi'.replace(/./g, (anchor) => {
+      const previousAnchor = String.fromCharCode(anchor.charCodeAt(0) - 1)
+      return `${anchor}: &${anchor} [${Array(9).fill(`*${previousAnchor}`).join(', ')}]\n`
     })}`
 
     expect(loadCluster(bomb, 'x.yaml').problems.map((problem) => problem.code)).toEqual(['Q1001'])

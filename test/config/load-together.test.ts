@@ -8,7 +8,7 @@ import { defaultCluster, renderInitialClusterFile } from '../../src/config/init.
 import { loadTogether } from '../../src/config/load-together.js'
 import { validateTogether } from '../../src/config/neighbours.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { codes, getProblemTexts as words } from '../../src/model/codes.js'
+import { codes, getProblemTexts } from '../../src/model/codes.js'
 import { cli } from '../cli/terminal.js'
 
 const first = defaultCluster()
@@ -33,17 +33,17 @@ const external = {
   keyFile: '',
 }
 
-const told = (...clusters: Cluster[]): string[] =>
-  validateTogether(clusters).map((one) => {
-    expect(codes[one.problem.code]).toBeDefined()
-    const { message, remedy } = words(one.problem)
+const listConflicts = (...clusters: Cluster[]): string[] =>
+  validateTogether(clusters).map((conflict) => {
+    expect(codes[conflict.problem.code]).toBeDefined()
+    const { message, remedy } = getProblemTexts(conflict.problem)
     expect(message + remedy).not.toMatch(/\{\w+\}|undefined/)
-    return `${one.cluster} ${one.problem.code} ${formatConfigPath(one.path)}`
+    return `${conflict.cluster} ${conflict.problem.code} ${formatConfigPath(conflict.path)}`
   })
 
 describe('two clusters on one network', () => {
   it('have no problems without common settings', () => {
-    expect(told(first, second)).toEqual([])
+    expect(listConflicts(first, second)).toEqual([])
   })
 
   const table: [string, Cluster, string[]][] = [
@@ -72,20 +72,22 @@ describe('two clusters on one network', () => {
   ]
 
   it.each(table)('cannot share a %s', (_, other, expected) => {
-    expect(told(first, other)).toEqual(expected)
+    expect(listConflicts(first, other)).toEqual(expected)
   })
 
   it('can share an etcd only with two prefixes', () => {
-    const own = (cluster: Cluster, prefix?: string): Cluster => ({
+    const withExternalEtcd = (cluster: Cluster, prefix?: string): Cluster => ({
       ...cluster,
       etcd: { external: { ...external, ...(prefix ? { prefix } : {}) } },
     })
 
-    expect(told(own(first), own(second))).toEqual(['1 Q1606 spec.etcd.external.prefix'])
-    expect(told(own(first), own(second, '/registry'))).toEqual([
+    expect(listConflicts(withExternalEtcd(first), withExternalEtcd(second))).toEqual([
       '1 Q1606 spec.etcd.external.prefix',
     ])
-    expect(told(own(first, '/a'), own(second, '/b'))).toEqual([])
+    expect(listConflicts(withExternalEtcd(first), withExternalEtcd(second, '/registry'))).toEqual([
+      '1 Q1606 spec.etcd.external.prefix',
+    ])
+    expect(listConflicts(withExternalEtcd(first, '/a'), withExternalEtcd(second, '/b'))).toEqual([])
   })
 
   it('can have the same router id or pods if these are not visible on the network', () => {
@@ -95,10 +97,13 @@ describe('two clusters on one network', () => {
       balancer: 'node-local' as const,
     }
 
-    expect(told(first, routed)).toEqual([])
+    expect(listConflicts(first, routed)).toEqual([])
 
-    const theirs = { ...second, network: { ...first.network, plugin: { kind: 'none' as const } } }
-    expect(told(first, theirs)).toEqual([])
+    const withoutPlugin = {
+      ...second,
+      network: { ...first.network, plugin: { kind: 'none' as const } },
+    }
+    expect(listConflicts(first, withoutPlugin)).toEqual([])
   })
 
   it('can share a host cluster with different ports', () => {
@@ -112,16 +117,16 @@ describe('two clusters on one network', () => {
       },
     })
 
-    expect(told(guest(first, 30443), guest(second, 30443))).toEqual([
+    expect(listConflicts(guest(first, 30443), guest(second, 30443))).toEqual([
       '1 Q1665 spec.controlPlane.hosted.service',
     ])
-    expect(told(guest(first, 30443), guest(second, 30444))).toEqual([])
+    expect(listConflicts(guest(first, 30443), guest(second, 30444))).toEqual([])
   })
 
   it('report a pool of the first cluster that contains a machine of the second', () => {
-    expect(told({ ...first, loadBalancer: { addressPool: ['10.99.0.128/25'] } }, second)).toEqual([
-      '0 Q1607 spec.loadBalancer.addressPool[0]',
-    ])
+    expect(
+      listConflicts({ ...first, loadBalancer: { addressPool: ['10.99.0.128/25'] } }, second),
+    ).toEqual(['0 Q1607 spec.loadBalancer.addressPool[0]'])
   })
 })
 
@@ -148,34 +153,34 @@ describe('loadTogether', () => {
   }
 
   it('reports each conflict at its line of the later file', async () => {
-    const a = write('a.yaml', (text) => text)
-    const b = write('b.yaml', (text) =>
+    const fileA = write('a.yaml', (text) => text)
+    const fileB = write('b.yaml', (text) =>
       text.replace('10.244', '10.245').replace(/10\.99\.0\.21/, '10.99.0.22'),
     )
-    const [first, second] = await loadTogether([a, b])
+    const [first, second] = await loadTogether([fileA, fileB])
 
     expect(first?.problems.filter((problem) => problem.severity === 'error')).toEqual([])
 
-    const [clash, ...more] =
+    const [clash, ...otherErrors] =
       second?.problems.filter((problem) => problem.severity === 'error') ?? []
-    expect(more).toEqual([])
+    expect(otherErrors).toEqual([])
     expect(clash).toMatchObject({
       code: 'Q1601',
-      at: { file: b, path: 'spec.endpoint.address', column: 14 },
+      at: { file: fileB, path: 'spec.endpoint.address', column: 14 },
     })
   })
 
   it('returns the clusters in the order of the files, also beside a missing file', async () => {
-    const a = write('a.yaml', (text) => text)
-    const c = write('c.yaml', (text) =>
+    const fileA = write('a.yaml', (text) => text)
+    const fileC = write('c.yaml', (text) =>
       text.replace('10.244', '10.245').replaceAll('10.99.0.', '10.99.7.'),
     )
-    const loaded = await loadTogether([join(directory, 'nowhere.yaml'), c, a])
+    const results = await loadTogether([join(directory, 'nowhere.yaml'), fileC, fileA])
 
-    expect(loaded.map((one) => one.cluster?.name)).toEqual([undefined, 'c', 'a'])
+    expect(results.map((result) => result.cluster?.name)).toEqual([undefined, 'c', 'a'])
     expect(
-      loaded.map((one) =>
-        one.problems
+      results.map((result) =>
+        result.problems
           .filter((problem) => problem.severity === 'error')
           .map((problem) => problem.code),
       ),

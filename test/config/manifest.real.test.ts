@@ -10,7 +10,7 @@ const kubectl = (await findBundle({ kubernetesVersion: defaults.kubernetesVersio
 if (!kubectl) console.warn('SKIPPED: no kubectl in the bundle')
 
 /** The objects as kubectl reads them. The patch changes nothing, and needs no cluster. */
-const ofKubectl = (text: string): unknown[] => {
+const parseWithKubectl = (text: string): unknown[] => {
   const args = [
     'patch',
     '--local',
@@ -23,8 +23,8 @@ const ofKubectl = (text: string): unknown[] => {
     '--kubeconfig=/dev/null',
   ]
 
-  const printed = execFileSync(kubectl ?? '', args, { input: text, encoding: 'utf8' })
-  return JSON.parse(`[${printed.replace(/^}\n{/gm, '},{')}]`)
+  const output = execFileSync(kubectl ?? '', args, { input: text, encoding: 'utf8' })
+  return JSON.parse(`[${output.replace(/^}\n{/gm, '},{')}]`)
 }
 
 const object = (name: string, rest = '') =>
@@ -74,5 +74,5 @@ it.skipIf(!kubectl).each([
     ),
   ],
 ])('reads %s as kubectl does', (_, text) => {
-  expect(parseManifestObjects(text)).toEqual(ofKubectl(text))
+  expect(parseManifestObjects(text)).toEqual(parseWithKubectl(text))
 })

@@ -1,14 +1,16 @@
 import { expect, it } from 'vitest'
 import { parseManifestObjects } from '../../src/config/manifest.js'
 
-const named = (text: string): string[] =>
+const listObjectNames = (text: string): string[] =>
   parseManifestObjects(text).map((object) => `${object.kind} ${object.metadata.name}`)
 
 it('returns the objects in all documents and lists', () => {
   const list =
     'apiVersion: v1\nkind: List\nitems:\n- { apiVersion: v1, kind: ConfigMap, metadata: { name: b } }\n'
   expect(
-    named(`apiVersion: v1\nkind: Namespace\nmetadata: { name: a }\n---\n# nothing\n---\n${list}`),
+    listObjectNames(
+      `apiVersion: v1\nkind: Namespace\nmetadata: { name: a }\n---\n# nothing\n---\n${list}`,
+    ),
   ).toEqual(['Namespace a', 'ConfigMap b'])
 })
 

@@ -7,7 +7,7 @@ import { getTiming } from '../../src/config/timing.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { openLab } from '../../src/lab/lab.js'
 import { listNoProxyHosts } from '../../src/machine/login-environment.js'
-import { getProblemTexts as inWords } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { validateNames } from '../../src/operate/reconcile/validation/removed-names.js'
 import { apiServerNames } from '../../src/pki/subjects.js'
@@ -47,15 +47,17 @@ const load = (spec) =>
     'demo.yaml',
   )
 
-const errorsOf = (spec) =>
+const listErrors = (spec) =>
   load(spec).problems.flatMap((problem) =>
-    problem.severity === 'error' ? [`${inWords(problem).message}; ${inWords(problem).remedy}`] : [],
+    problem.severity === 'error'
+      ? [`${getProblemTexts(problem).message}; ${getProblemTexts(problem).remedy}`]
+      : [],
   )
 
 const behindVirtualIp = (endpoint) =>
   load({ endpoint: { address, ...endpoint }, machines: withBalancer }).cluster
 
-const filesWith = (cluster, text: string) => [
+const findFilesContaining = (cluster, text: string) => [
   ...new Set(
     cluster.machines
       .flatMap((machine) =>
@@ -76,7 +78,7 @@ describe('a name in front of an address', () => {
   })
 
   it('is used by no part of the cluster', () => {
-    expect(filesWith(cluster, name)).toEqual([kubeadmConfigPath])
+    expect(findFilesContaining(cluster, name)).toEqual([kubeadmConfigPath])
     expect(JSON.stringify(clusterObjects(cluster))).not.toContain(name)
     expect(listExternalApiEndpoints(cluster)).toMatchObject([{ address }])
   })
@@ -91,39 +93,39 @@ describe('a name in front of an address', () => {
     [{ extraNames: ['2001:db8::1'] }, /IPv6/],
     [{ extraNames: ['a.example\nb'] }, /is not allowed/],
   ])('is refused as %j', (endpoint, text) => {
-    expect(errorsOf({ endpoint: { address, ...endpoint }, machines: withBalancer })).toEqual([
+    expect(listErrors({ endpoint: { address, ...endpoint }, machines: withBalancer })).toEqual([
       expect.stringMatching(text),
     ])
   })
 })
 
 describe('removing a name', () => {
-  const output = (before, after, acceptLoss = false) => {
-    const warned = []
+  const listProblems = (before, after, acceptLoss = false) => {
+    const warnings = []
     const baseline = {
       applied: { cluster: behindVirtualIp(before) },
       cluster: behindVirtualIp(after),
     }
-    const refused = validateNames({
+    const errors = validateNames({
       baseline,
-      options: { acceptLoss, emit: ({ problem }) => warned.push(problem) },
+      options: { acceptLoss, emit: ({ problem }) => warnings.push(problem) },
     })
 
-    return [...refused, ...warned].map(
+    return [...errors, ...warnings].map(
       ({ severity, code, data }) => `${severity} ${code} ${Object.values(data)}`,
     )
   }
 
   it('is refused for the name in kubeconfigs, unless the loss is accepted', () => {
-    expect(output({ name }, { name: 'new.example' })).toEqual([`error Q4501 ${name}`])
-    expect(output({ name }, {}, true)).toEqual([`warning Q4502 ${name}`])
+    expect(listProblems({ name }, { name: 'new.example' })).toEqual([`error Q4501 ${name}`])
+    expect(listProblems({ name }, {}, true)).toEqual([`warning Q4502 ${name}`])
   })
 
-  it('is a warning for a further name', () =>
-    expect(output({ extraNames: [name] }, {})).toEqual([`warning Q4502 ${name}`]))
+  it('is a warning for an extra name', () =>
+    expect(listProblems({ extraNames: [name] }, {})).toEqual([`warning Q4502 ${name}`]))
 
-  it.each([name, '*.corp.example'])('does not happen while %s stays', (kept) => {
-    expect(output({ name }, { name: 'new.example', extraNames: [kept] })).toEqual([])
+  it.each([name, '*.corp.example'])('does not happen while %s stays', (extraName) => {
+    expect(listProblems({ name }, { name: 'new.example', extraNames: [extraName] })).toEqual([])
   })
 })
 
@@ -136,7 +138,7 @@ describe('a name without an address', () => {
     expect(
       listExternalApiEndpoints(cluster).map((entry) => `${entry.address}:${entry.port}`),
     ).toEqual([1, 2, 3].map((n) => `10.99.0.2${n}:6443`))
-    expect(filesWith(cluster, name)).toEqual([kubeadmConfigPath])
+    expect(findFilesContaining(cluster, name)).toEqual([kubeadmConfigPath])
     expect(JSON.stringify(clusterObjects(cluster))).not.toContain(name)
   })
 
@@ -149,18 +151,23 @@ describe('a name without an address', () => {
   })
 
   it('can replace an address that stays for a while, and can be renamed', () => {
-    const own = (endpoint) => load({ endpoint, balancer: 'node-local', machines: nodes }).cluster
-    const before = own({ address: '203.0.113.7' })
-    expect(findUnsupportedChanges(before, own({ name }))).toHaveLength(1)
-    expect(findUnsupportedChanges(before, own({ name, also: ['203.0.113.7'] }))).toEqual([])
-    expect(findUnsupportedChanges(own({ name }), own({ name: 'new.example' }))).toEqual([])
+    const loadNodeLocal = (endpoint) =>
+      load({ endpoint, balancer: 'node-local', machines: nodes }).cluster
+    const before = loadNodeLocal({ address: '203.0.113.7' })
+    expect(findUnsupportedChanges(before, loadNodeLocal({ name }))).toHaveLength(1)
+    expect(findUnsupportedChanges(before, loadNodeLocal({ name, also: ['203.0.113.7'] }))).toEqual(
+      [],
+    )
+    expect(
+      findUnsupportedChanges(loadNodeLocal({ name }), loadNodeLocal({ name: 'new.example' })),
+    ).toEqual([])
   })
 
   it('is refused for a virtual IP, as is an endpoint with neither', () => {
-    expect(errorsOf({ endpoint: { name }, machines: withBalancer })).toEqual([
+    expect(listErrors({ endpoint: { name }, machines: withBalancer })).toEqual([
       expect.stringContaining('for the virtual IP'),
     ])
-    expect(errorsOf({ endpoint: { port: 443 }, machines: withBalancer })).toEqual([
+    expect(listErrors({ endpoint: { port: 443 }, machines: withBalancer })).toEqual([
       expect.stringContaining('spec.endpoint.address is missing'),
     ])
   })
@@ -171,10 +178,13 @@ it.each([
   ['w-1..example', 'w-1.example'],
   [`w-1.${'a'.repeat(60)}`, 'w-1'],
   ['10.99.0.32', 'machine-6'],
-])('a machine cannot have the name %s', (found, meant) => {
-  const machines = [...withBalancer, { name: found, address: '10.99.0.32', roles: ['worker'] }]
-  expect(errorsOf({ endpoint: { address }, machines })).toEqual([
-    expect.stringMatching(`write ${meant}$`),
+])('a machine cannot have the name %s', (invalidName, suggestion) => {
+  const machines = [
+    ...withBalancer,
+    { name: invalidName, address: '10.99.0.32', roles: ['worker'] },
+  ]
+  expect(listErrors({ endpoint: { address }, machines })).toEqual([
+    expect.stringMatching(`write ${suggestion}$`),
   ])
 })
 
@@ -186,7 +196,7 @@ describe('a subnet for each zone', () => {
     { name: 'cp-3', address: '172.20.0.21', zone: 'c', roles: ['control-plane', 'etcd'] },
   ]
 
-  const specWith = (network = {}, rest = {}) => ({
+  const buildSpec = (network = {}, rest = {}) => ({
     endpoint: { name },
     ssh: { user: 'admin' },
     network: { plugin: 'none', zoneSubnets, ...network },
@@ -194,12 +204,12 @@ describe('a subnet for each zone', () => {
     ...rest,
   })
 
-  const { cluster } = load(specWith())
+  const { cluster } = load(buildSpec())
 
   it('leaves the pod ranges to the controller manager, which keeps them unique', () => {
-    expect(filesWith(cluster, '10.244.21.0')).toEqual([])
-    expect(filesWith(cluster, 'allocate-node-cidrs')).toEqual([])
-    expect(filesWith(cluster, 'podSubnet: 10.244.0.0/16')).toEqual([kubeadmConfigPath])
+    expect(findFilesContaining(cluster, '10.244.21.0')).toEqual([])
+    expect(findFilesContaining(cluster, 'allocate-node-cidrs')).toEqual([])
+    expect(findFilesContaining(cluster, 'podSubnet: 10.244.0.0/16')).toEqual([kubeadmConfigPath])
   })
 
   it('is reached without a proxy, and must be trusted by firewalld', () => {
@@ -214,14 +224,14 @@ describe('a subnet for each zone', () => {
 
   it('can be added to a running cluster with one subnet', () => {
     const before = load(
-      specWith({ zoneSubnets: undefined }, { machines: machines.slice(0, 1) }),
+      buildSpec({ zoneSubnets: undefined }, { machines: machines.slice(0, 1) }),
     ).cluster
     expect(findUnsupportedChanges(before, cluster)).toEqual([])
     expect(etcdClusterToken(cluster)).toBe(etcdClusterToken(before))
 
     const { a, ...others } = zoneSubnets
     expect(
-      findUnsupportedChanges(cluster, load(specWith({ zoneSubnets: { ...others, a } })).cluster),
+      findUnsupportedChanges(cluster, load(buildSpec({ zoneSubnets: { ...others, a } })).cluster),
     ).toHaveLength(1)
   })
 
@@ -242,6 +252,6 @@ describe('a subnet for each zone', () => {
     [{ zoneSubnets: { ...zoneSubnets, b: '10.200.2.1/24' } }, {}, /write 10.200.2.0\/24/],
     [{ zoneSubnets: { ...zoneSubnets, c: undefined } }, {}, /zone c has none/],
   ])('is refused with %j %j', (network, rest, text) => {
-    expect(errorsOf(specWith(network, rest))).toEqual([expect.stringMatching(text)])
+    expect(listErrors(buildSpec(network, rest))).toEqual([expect.stringMatching(text)])
   })
 })

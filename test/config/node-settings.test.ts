@@ -6,12 +6,12 @@ import { getTiming } from '../../src/config/timing.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 
-const load = (spec: object, ofFirst: object = {}, ofOthers: object = {}) => {
+const load = (spec: object, firstMachineFields: object = {}, otherMachineFields: object = {}) => {
   const machines = [1, 2, 3, 4].map((n) => ({
     name: `m-${n}`,
     address: `10.99.0.2${n}`,
     roles: n < 4 ? ['control-plane', 'etcd', 'balancer', 'worker'] : ['worker'],
-    ...(n === 1 ? ofFirst : ofOthers),
+    ...(n === 1 ? firstMachineFields : otherMachineFields),
   }))
 
   const file = { apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'demo' } }
@@ -21,12 +21,12 @@ const load = (spec: object, ofFirst: object = {}, ofOthers: object = {}) => {
   )
 }
 
-const errors = (spec: object, ofFirst?: object): string[] =>
-  load(spec, ofFirst).problems.flatMap(({ severity, code, at }) =>
+const listErrors = (spec: object, firstMachineFields?: object): string[] =>
+  load(spec, firstMachineFields).problems.flatMap(({ severity, code, at }) =>
     severity === 'error' ? [`${code} ${at?.path}`] : [],
   )
 
-const fileOf = (cluster, index: number, name: string): string => {
+const renderFile = (cluster, index: number, name: string): string => {
   const files = machineFiles(cluster, cluster.machines[index], getTiming(cluster), {
     lab: true,
     iface: 'eth0',
@@ -35,7 +35,7 @@ const fileOf = (cluster, index: number, name: string): string => {
   return String(files.find(({ path }) => path.includes(name))?.content)
 }
 
-const objectOf = (cluster, kind: string, name: string) =>
+const findObject = (cluster, kind: string, name: string) =>
   clusterObjects(cluster).find((object) => object.kind === kind && object.metadata.name === name)
 
 it.each([
@@ -59,19 +59,19 @@ it.each([
   ],
   [{ kubeProxy: { enabled: false, config: {} } }, 'Q1722 spec.kubeProxy.config'],
   [{ dns: { enabled: false, upstreams: ['10.0.0.1'] } }, 'Q1722 spec.dns.upstreams'],
-  ...['ns.example', '127.0.0.53', '10.96.0.10', '10.0.0.1:70000', '10.0.0.1 {'].map((one) => [
-    { dns: { upstreams: [one] } },
+  ...['ns.example', '127.0.0.53', '10.96.0.10', '10.0.0.1:70000', '10.0.0.1 {'].map((upstream) => [
+    { dns: { upstreams: [upstream] } },
     'Q1720 spec.dns.upstreams[0]',
   ]),
-  ...['a b', '.', 'svc.cluster.local'].map((one) => [
-    { dns: { stubDomains: { [one]: ['10.0.0.1'] } } },
-    `Q1720 spec.dns.stubDomains.${one}`,
+  ...['a b', '.', 'svc.cluster.local'].map((domain) => [
+    { dns: { stubDomains: { [domain]: ['10.0.0.1'] } } },
+    `Q1720 spec.dns.stubDomains.${domain}`,
   ]),
   [
     { dns: { resources: { requests: { memory: '1Gi' }, limits: { memory: '900M' } } } },
     'Q1720 spec.dns.resources.requests.memory',
   ],
-])('refuses %j', (spec, error) => expect(errors(spec)).toEqual([error]))
+])('refuses %j', (spec, error) => expect(listErrors(spec)).toEqual([error]))
 
 it.each([
   [{ labels: { 'a b': 'c' } }, 'Q1720 spec.machines[0].labels.a b'],
@@ -82,7 +82,9 @@ it.each([
   ],
   [{ taints: ['a=b:NoSchedule', 'a=c:NoSchedule'] }, 'Q1720 spec.machines[0].taints[1]'],
   [{ taints: ['node.kubernetes.io/out-of-service:NoExecute'] }, 'Q1721 spec.machines[0].taints[0]'],
-])('refuses a machine with %j', (machine, error) => expect(errors({}, machine)).toEqual([error]))
+])('refuses a machine with %j', (machine, error) =>
+  expect(listErrors({}, machine)).toEqual([error]),
+)
 
 it('accepts labels and taints as people write them', () => {
   const labels = { 'node-role.kubernetes.io/worker': '', gpu: true, rack: 7 }
@@ -101,15 +103,15 @@ it("merges the kubelet's settings, and stores none of one machine for the cluste
     systemReserved: { cpu: '1', memory: '1Gi' },
   }
 
-  const own = { kubelet: { config: { systemReserved: { memory: '2Gi' } } } }
-  const { cluster } = load({ kubelet: { config: common } }, own, own)
+  const machineFields = { kubelet: { config: { systemReserved: { memory: '2Gi' } } } }
+  const { cluster } = load({ kubelet: { config: common } }, machineFields, machineFields)
   const merged = { maxPods: 200, systemReserved: { cpu: '1', memory: '2Gi' } }
-  expect(parse(fileOf(cluster, 3, 'kubelet/config.yaml'))).toMatchObject({
+  expect(parse(renderFile(cluster, 3, 'kubelet/config.yaml'))).toMatchObject({
     ...merged,
     cgroupDriver: 'cgroupfs',
   })
-  expect(parse(fileOf(cluster, 0, 'kubeletconfiguration'))).toEqual(merged)
-  expect(parseAllDocuments(fileOf(cluster, 0, 'kubeadm.yaml'))[2]?.toJS()).toMatchObject({
+  expect(parse(renderFile(cluster, 0, 'kubeletconfiguration'))).toEqual(merged)
+  expect(parseAllDocuments(renderFile(cluster, 0, 'kubeadm.yaml'))[2]?.toJS()).toMatchObject({
     ...common,
     cgroupDriver: 'cgroupfs',
   })
@@ -124,19 +126,20 @@ it('forwards the longest stub domain first', () => {
   })
 
   expect(
-    objectOf(cluster, 'ConfigMap', 'coredns').data.Corefile.match(/(?<=forward )\S+/g),
+    findObject(cluster, 'ConfigMap', 'coredns').data.Corefile.match(/(?<=forward )\S+/g),
   ).toEqual(['corp.example', 'example', '.'])
 })
 
 it('lets CoreDNS onto tainted nodes only if there are no others', () => {
   const tainted = { taints: ['db:NoSchedule'] }
-  const podOf = ({ cluster }) => objectOf(cluster, 'Deployment', 'coredns').spec.template.spec
-  expect(podOf(load({}, tainted, tainted)).tolerations).toContainEqual({
+  const getPodSpec = ({ cluster }) =>
+    findObject(cluster, 'Deployment', 'coredns').spec.template.spec
+  expect(getPodSpec(load({}, tainted, tainted)).tolerations).toContainEqual({
     key: 'db',
     effect: 'NoSchedule',
   })
-  expect(podOf(load({}, {}, tainted)).tolerations).toHaveLength(2)
-  expect(podOf(load({}, {}, tainted)).topologySpreadConstraints[0].whenUnsatisfiable).toBe(
+  expect(getPodSpec(load({}, {}, tainted)).tolerations).toHaveLength(2)
+  expect(getPodSpec(load({}, {}, tainted)).topologySpreadConstraints[0].whenUnsatisfiable).toBe(
     'ScheduleAnyway',
   )
 })

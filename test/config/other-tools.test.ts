@@ -5,7 +5,7 @@ import { codes } from '../../src/model/codes.js'
 import { cli } from '../cli/terminal.js'
 import { expectProposalsToRun, machine, machines, validated } from './validated.js'
 
-describe('the words of another tool', () => {
+describe('the field names and values of another tool', () => {
   it.each([
     ['network: { plugin: calico }', /spec.addons.charts.*examples\/calico.yaml.*manifest/],
     ['network: { plugin: Cilium }', 'examples/cilium.yaml'],
@@ -62,7 +62,7 @@ describe('the words of another tool', () => {
   })
 })
 
-describe('a proposed config explain', () => {
+describe('a suggested `config explain` command', () => {
   it('runs for the texts of all codes', async () => {
     for (const { remedy, explain } of Object.values(codes)) {
       await expectProposalsToRun(`${remedy.replace('{generic}', 'spec')}\n${explain}`)
@@ -73,10 +73,10 @@ describe('a proposed config explain', () => {
     'runs for wrong values of %s',
     async (path) => {
       const [, top, ...steps] = path.replaceAll('[]', '.[]').split('.')
-      for (const wrong of ['', [''], [{ quux: 1 }], { 'a.b': [] }, { 'a.b': { quux: 1 } }]) {
+      for (const wrongValue of ['', [''], [{ quux: 1 }], { 'a.b': [] }, { 'a.b': { quux: 1 } }]) {
         const value = steps.reduceRight(
           (inner, step) => (step === '[]' ? [inner] : { [step.replace('*', 'a.example')]: inner }),
-          wrong,
+          wrongValue,
         )
 
         expect((await validated(`${top}: ${JSON.stringify(value)}\nquux: 1`)).status).toBe(2)

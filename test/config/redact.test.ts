@@ -22,9 +22,9 @@ it('every secret field is in this test', () => {
   )
 })
 
-describe.each(Object.entries(fields))('%s', (_, before) => {
+describe.each(Object.entries(fields))('%s', (_, prefix) => {
   it('as text names where it belongs', async () => {
-    expect(await validated(`${before}s3cr3t`)).toMatchObject({
+    expect(await validated(`${prefix}s3cr3t`)).toMatchObject({
       codes: ['Q1005'],
       text: expect.stringContaining('{ env: NAME }'),
     })
@@ -52,7 +52,7 @@ describe.each(Object.entries(fields))('%s', (_, before) => {
   ]
 
   it.each([...values, ...invalidYaml])('as %j is not printed', (value) =>
-    expectHidden(before + value),
+    expectHidden(prefix + value),
   )
 })
 

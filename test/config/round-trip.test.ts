@@ -19,44 +19,52 @@ const options: fc.Arbitrary<InitOptions> = fc.record({
   zones: fc.integer({ min: 0, max: 5 }),
 })
 
-const hasEnough = ({ balancers, controlPlanes }: InitOptions, balancer: BalancerKind): boolean =>
-  balancer !== 'haproxy-pacemaker' || (balancers || controlPlanes) >= 3
+const hasEnoughVoters = (
+  { balancers, controlPlanes }: InitOptions,
+  balancer: BalancerKind,
+): boolean => balancer !== 'haproxy-pacemaker' || (balancers || controlPlanes) >= 3
 
 /** Problems that follow from the options themselves, and that loading the file must report. */
-const expected = (
+const getExpectedCodes = (
   { controlPlanes, workers, balancers, zones }: InitOptions,
   balancer: BalancerKind,
 ): Set<string> => {
-  const shared = hasVirtualIp({ balancer })
+  const usesVirtualIp = hasVirtualIp({ balancer })
   const voters = balancer === 'haproxy-pacemaker' ? balancers : 0
   const inOneZone = Math.ceil(voters / Math.min(zones, voters))
-  const used = Math.min(zones, Math.max(shared ? balancers : 0, controlPlanes, workers))
+  const usedZones = Math.min(zones, Math.max(usesVirtualIp ? balancers : 0, controlPlanes, workers))
 
   return new Set([
     ...(controlPlanes === 1 ? ['Q1305'] : []),
-    ...(shared && balancers === 1 ? ['Q1402'] : []),
+    ...(usesVirtualIp && balancers === 1 ? ['Q1402'] : []),
     ...(voters > 0 && voters % 2 === 0 ? ['Q1672'] : []),
     ...(voters > 0 && zones > 1 && voters - inOneZone <= voters / 2 ? ['Q1673'] : []),
     ...(balancer === 'node-local' && controlPlanes > 1 ? ['Q1206'] : []),
-    ...(used === 1 && controlPlanes + workers + (shared ? balancers : 0) > 1 ? ['Q1504'] : []),
-    ...(used >= 2 && Math.min(zones, controlPlanes) === 2 ? ['Q1502'] : []),
+    ...(usedZones === 1 && controlPlanes + workers + (usesVirtualIp ? balancers : 0) > 1
+      ? ['Q1504']
+      : []),
+    ...(usedZones >= 2 && Math.min(zones, controlPlanes) === 2 ? ['Q1502'] : []),
   ])
 }
 
 describe('files that quorate writes', () => {
   it('have only the problems that follow from their options', () => {
     fc.assert(
-      fc.property(options, fc.constantFrom(...balancerKinds), (wish, balancer) => {
-        fc.pre(hasEnough(wish, balancer))
+      fc.property(options, fc.constantFrom(...balancerKinds), (initOptions, balancer) => {
+        fc.pre(hasEnoughVoters(initOptions, balancer))
         const { cluster, problems } = loadCluster(
-          renderInitialClusterFile(wish, balancer),
+          renderInitialClusterFile(initOptions, balancer),
           'x.yaml',
         )
         expect(problems.filter((problem) => problem.severity === 'error')).toEqual([])
-        expect(new Set(problems.map((problem) => problem.code))).toEqual(expected(wish, balancer))
+        expect(new Set(problems.map((problem) => problem.code))).toEqual(
+          getExpectedCodes(initOptions, balancer),
+        )
 
-        const shared = hasVirtualIp({ balancer }) ? wish.balancers : 0
-        expect(cluster?.machines).toHaveLength(wish.controlPlanes + wish.workers + shared)
+        const balancerCount = hasVirtualIp({ balancer }) ? initOptions.balancers : 0
+        expect(cluster?.machines).toHaveLength(
+          initOptions.controlPlanes + initOptions.workers + balancerCount,
+        )
       }),
       { numRuns: 60 },
     )
@@ -64,7 +72,7 @@ describe('files that quorate writes', () => {
 
   it('are the same after loading', () => {
     const timing = fc.constantFrom(...timingNames)
-    const more = fc.record(
+    const optionalFields = fc.record(
       {
         loadBalancer: fc.constant({ addressPool: ['10.99.200.1-10.99.200.9', '10.99.201.0/28'] }),
         backup: fc.constant({
@@ -85,22 +93,22 @@ describe('files that quorate writes', () => {
         options,
         fc.constantFrom(...balancerKinds),
         timing,
-        more,
+        optionalFields,
         fc.boolean(),
-        (wish, balancer, name, extra, moves) => {
-          fc.pre(hasEnough(wish, balancer))
-          const { cluster } = loadCluster(renderInitialClusterFile(wish, balancer), 'x.yaml')
+        (initOptions, balancer, name, extra, hasSecondEndpoint) => {
+          fc.pre(hasEnoughVoters(initOptions, balancer))
+          const { cluster } = loadCluster(renderInitialClusterFile(initOptions, balancer), 'x.yaml')
           if (!cluster) throw new Error('does not load')
 
           const { virtualRouterId = cluster.virtualRouterId } = extra
           const also = [
             { address: '10.99.0.8', port: 8443, virtualRouterId: (virtualRouterId % 255) + 1 },
           ]
-          const endpoint = { ...cluster.endpoint, ...(moves ? { also } : {}) }
+          const endpoint = { ...cluster.endpoint, ...(hasSecondEndpoint ? { also } : {}) }
           const changed = { ...cluster, timing: name, ...extra, endpoint } as Cluster
-          const again = loadCluster(toYaml(changed), '/anywhere/else.yaml')
+          const reloaded = loadCluster(toYaml(changed), '/anywhere/else.yaml')
 
-          expect(again.cluster).toEqual(changed)
+          expect(reloaded.cluster).toEqual(changed)
         },
       ),
       { numRuns: 60 },

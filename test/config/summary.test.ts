@@ -9,13 +9,13 @@ it.each([
   `dns: { replicas: 3 }\nmachines: [${machine(1)}]`,
   `machines: [${zoned}]`,
   `machines: [${[machine(1), machine(2, 'roles: [etcd]'), machine(3, 'roles: [etcd]')]}]`,
-])('no plural follows one in the result for %s', async (spec) => {
+])('no plural follows the number 1 in the result for %s', async (spec) => {
   const { status, text } = await validated(spec)
   expect(status).toBe(0)
   expect(text).not.toMatch(/\b1 (of \d+ (\w+ )?are|machines|members|nodes|are|remain|run)\b/)
 })
 
-it('names both places of a partly stacked etcd', async () => {
+it('names both locations of a partly stacked etcd', async () => {
   const { text } = await validated(
     `etcd: { allowEvenMembers: true }\n${machines(machine(4, 'roles: [etcd]'))}`,
   )

@@ -17,7 +17,7 @@ const machine = (name: string, zone: string | undefined, ...roles: Role[]): Mach
   roles,
 })
 
-const cluster = (...machines: MachineSpec[]): Cluster => ({ ...defaultCluster(), machines })
+const buildCluster = (...machines: MachineSpec[]): Cluster => ({ ...defaultCluster(), machines })
 
 describe('survivesLoss', () => {
   it('is true for the built-in cluster, for machines and zones', () => {
@@ -34,44 +34,48 @@ describe('survivesLoss', () => {
   })
 
   it('reports a single balancer', () => {
-    const one = cluster(...defaultCluster().machines.filter((machine) => machine.name !== 'lb-2'))
-    expect(survivesLoss(one, 'machine').loses).toEqual([
+    const singleBalancer = buildCluster(
+      ...defaultCluster().machines.filter((machine) => machine.name !== 'lb-2'),
+    )
+    expect(survivesLoss(singleBalancer, 'machine').loses).toEqual([
       { name: 'lb-1', what: 'every balancer, so the API cannot be reached' },
     ])
-    expect(survivesLoss(one, 'zone').loses.map((l) => l.name)).toEqual(['a'])
+    expect(survivesLoss(singleBalancer, 'zone').loses.map((loss) => loss.name)).toEqual(['a'])
   })
 
   it('reports the zone with the majority of members', () => {
-    const moved = cluster(
+    const twoZones = buildCluster(
       ...defaultCluster().machines.map((machine) =>
         machine.name === 'cp-3' ? { ...machine, zone: 'b' } : machine,
       ),
     )
 
-    expect(survivesLoss(moved, 'machine').survives).toBe(true)
-    expect(survivesLoss(moved, 'zone').loses).toEqual([
+    expect(survivesLoss(twoZones, 'machine').survives).toBe(true)
+    expect(survivesLoss(twoZones, 'zone').loses).toEqual([
       { name: 'b', what: 'the majority of etcd: 1 of 3 members left, 2 needed' },
     ])
   })
 
   it('is false for zones that are not in the file', () => {
-    const zoneless = cluster(...defaultCluster().machines.map(({ zone: _, ...m }) => m))
+    const zoneless = buildCluster(...defaultCluster().machines.map(({ zone: _, ...spec }) => spec))
     expect(survivesLoss(zoneless, 'zone')).toEqual({ unit: 'zone', survives: false, loses: [] })
   })
 
   it("ignores the user's own members and balancers", () => {
-    const theirs: Cluster = {
-      ...cluster(machine('cp-1', 'a', 'control-plane'), machine('cp-2', 'b', 'control-plane')),
+    const externalCluster: Cluster = {
+      ...buildCluster(machine('cp-1', 'a', 'control-plane'), machine('cp-2', 'b', 'control-plane')),
       balancer: 'external',
       etcd: { external: { endpoints: ['https://x:2379'], caFile: '', certFile: '', keyFile: '' } },
     }
 
-    expect(survivesLoss(theirs, 'machine').survives).toBe(true)
+    expect(survivesLoss(externalCluster, 'machine').survives).toBe(true)
   })
 
   it('reports a single worker', () => {
-    const one = cluster(...defaultCluster().machines.filter((machine) => machine.name !== 'w-2'))
-    expect(survivesLoss(one, 'machine').loses).toEqual([
+    const singleWorker = buildCluster(
+      ...defaultCluster().machines.filter((machine) => machine.name !== 'w-2'),
+    )
+    expect(survivesLoss(singleWorker, 'machine').loses).toEqual([
       { name: 'w-1', what: 'every node that runs pods' },
     ])
   })
@@ -79,18 +83,20 @@ describe('survivesLoss', () => {
   it('never returns true without a majority of etcd', () => {
     const counts = fc.integer({ min: 1, max: 9 })
     fc.assert(
-      fc.property(counts, fc.integer({ min: 0, max: 9 }), (members, gone) => {
-        const all = cluster(
+      fc.property(counts, fc.integer({ min: 0, max: 9 }), (members, lostCount) => {
+        const fullCluster = buildCluster(
           ...Array.from({ length: members }, (_, i) =>
             machine(`m-${i}`, undefined, 'control-plane', 'etcd', 'balancer'),
           ),
         )
 
-        const lost = etcdMachines(all).slice(0, gone)
-        const left = members - lost.length
-        expect(listLostFunctions(all, lost).some((what) => what.startsWith('the majority'))).toBe(
-          left < quorumSize(members),
-        )
+        const lost = etcdMachines(fullCluster).slice(0, lostCount)
+        const remainingCount = members - lost.length
+        expect(
+          listLostFunctions(fullCluster, lost).some((description) =>
+            description.startsWith('the majority'),
+          ),
+        ).toBe(remainingCount < quorumSize(members))
       }),
     )
   })

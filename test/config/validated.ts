@@ -7,8 +7,8 @@ import { cli } from '../cli/terminal.js'
 export const machine = (n: number, rest = 'roles: [control-plane, etcd, balancer]'): string =>
   `{ name: m-${n}, address: 10.99.0.2${n}, ${rest} }`
 
-export const machines = (...more: string[]): string =>
-  `machines: [${[machine(1), machine(2), machine(3), ...more].join(', ')}]`
+export const machines = (...extraMachines: string[]): string =>
+  `machines: [${[machine(1), machine(2), machine(3), ...extraMachines].join(', ')}]`
 
 /**
  * Runs each `quorate config explain` that a text proposes. Its argument must mean the same in every
@@ -26,15 +26,15 @@ export const expectProposalsToRun = async (text: string): Promise<void> => {
  * unless a line or a comment names them.
  */
 export const validated = async (spec: string, files: Record<string, string> = {}) => {
-  const usual = ['endpoint: { address: 10.99.0.10 }', machines()].filter(
+  const defaultLines = ['endpoint: { address: 10.99.0.10 }', machines()].filter(
     (line) => !new RegExp(`^#?${line.split(' ')[0]}`, 'm').test(spec),
   )
-  const body = [...usual, spec].join('\n').replace(/^/gm, '  ')
-  const own = `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: first }\nspec:\n${body}\n`
+  const body = [...defaultLines, spec].join('\n').replace(/^/gm, '  ')
+  const clusterFile = `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: first }\nspec:\n${body}\n`
   const directory = mkdtempSync(join(tmpdir(), 'quorate-first-'))
 
   try {
-    for (const [name, text] of Object.entries({ 'cluster.yaml': own, ...files })) {
+    for (const [name, text] of Object.entries({ 'cluster.yaml': clusterFile, ...files })) {
       writeFileSync(join(directory, name), text)
     }
 

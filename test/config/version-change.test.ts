@@ -21,9 +21,9 @@ describe('a change of the Kubernetes version', () => {
   })
 
   it('uses the newest possible version', () => {
-    const known = ['v1.36.3', 'v1.36.10', 'v1.37.3', 'v1.38.0']
+    const knownVersions = ['v1.36.3', 'v1.36.10', 'v1.37.3', 'v1.38.0']
     expect(
-      ['v1.35.9', 'v1.36.3', 'v1.37.3', 'v1.38.0'].map((from) => nextVersion(from, known)),
+      ['v1.35.9', 'v1.36.3', 'v1.37.3', 'v1.38.0'].map((from) => nextVersion(from, knownVersions)),
     ).toEqual(['v1.36.10', 'v1.37.3', 'v1.38.0', undefined])
     expect(compareVersions('v1.36.10', 'v1.36.9')).toBeGreaterThan(0)
   })

@@ -4,8 +4,8 @@ import { machine, machines, validated } from './validated.js'
 const flags = (component: string, text: string): string =>
   `controlPlane: { extraArgs: { ${component}: { ${text} } } }`
 
-const small = 'network: { plugin: none, podSubnet: 10.244.0.0/24 }'
-const many = 'kubelet: { config: { maxPods: 500 } }'
+const smallPodSubnet = 'network: { plugin: none, podSubnet: 10.244.0.0/24 }'
+const highMaxPods = 'kubelet: { config: { maxPods: 500 } }'
 
 it.each([
   [
@@ -37,16 +37,16 @@ it.each([
     'warning Q1741',
     'remove CPUManager',
   ],
-  [small, 'warning Q1110', 'at least a /22'],
-  [small.replace('/24', '/25'), 'warning Q1110', 'the controller manager will'],
-  [many, 'warning Q1720', 'at most 253'],
+  [smallPodSubnet, 'warning Q1110', 'at least a /22'],
+  [smallPodSubnet.replace('/24', '/25'), 'warning Q1110', 'the controller manager will'],
+  [highMaxPods, 'warning Q1720', 'at most 253'],
   [
     machines(machine(4, 'roles: [worker], kubelet: { extraArgs: { max-pods: 254 } }')),
     'warning Q1720',
     'max-pods is 254',
   ],
   [
-    `${many}\n${small}\n${flags('controllerManager', 'node-cidr-mask-size: 26')}`,
+    `${highMaxPods}\n${smallPodSubnet}\n${flags('controllerManager', 'node-cidr-mask-size: 26')}`,
     'warning Q1720',
     'at most 61',
   ],
@@ -73,9 +73,9 @@ it.each([
   flags('apiServer', 'oidc-issuer-url: "https://a.example:8443/realms/b", oidc-client-id: a'),
   'kubelet: { config: { maxPods: 253, featureGates: { RotateKubeletServerCertificate: true } } }',
   'kubelet: { config: { maxPods: 500 }, extraArgs: { max-pods: 200 } }',
-  small.replace('/24', '/22'),
-  `${small}\n${many}\n${flags('controllerManager', 'allocate-node-cidrs: false')}`,
-  `network: { plugin: none }\n${many}\n${flags('controllerManager', 'node-cidr-mask-size-ipv4: 23')}`,
+  smallPodSubnet.replace('/24', '/22'),
+  `${smallPodSubnet}\n${highMaxPods}\n${flags('controllerManager', 'allocate-node-cidrs: false')}`,
+  `network: { plugin: none }\n${highMaxPods}\n${flags('controllerManager', 'node-cidr-mask-size-ipv4: 23')}`,
 ])('%s has no problem', async (spec) => expect((await validated(spec)).codes).toEqual([]))
 
 it.each([

@@ -22,17 +22,17 @@ interface Backend {
 
 /** Runs the script against a balancer on loopback, which uses each backend once. */
 const queryBackends = async (prelude: string, backends: Backend[], timeout = 30) => {
-  const authority = await TestCa.make()
+  const clusterCa = await TestCa.make()
   const directory = await mkdtemp(join(tmpdir(), 'quorate-api-answers-'))
   onTestFinished(() => rm(directory, { recursive: true }))
 
-  const ca = join(directory, 'ca.crt')
-  await writeFile(ca, authority.ca)
+  const caPath = join(directory, 'ca.crt')
+  await writeFile(caPath, clusterCa.ca)
 
   const names = new Map<string, string>()
   const servers = await Promise.all(
     backends.map(async ({ status = 200, hangs, hasOtherCa, maxVersion = 'TLSv1.3' }, index) => {
-      const issuer = hasOtherCa ? await TestCa.make() : authority
+      const issuer = hasOtherCa ? await TestCa.make() : clusterCa
       const { cert, key } = await issuer.leaf('kube-apiserver', { ip: ['127.0.0.1'] })
       names.set(new X509Certificate(cert).serialNumber, `cp-${index + 1}`)
 
@@ -59,7 +59,7 @@ const queryBackends = async (prelude: string, backends: Backend[], timeout = 30)
   const url = `https://127.0.0.1:${(balancer.address() as AddressInfo).port}`
   const script = guestScript('observe/api-responses.sh', {
     url,
-    ca,
+    ca: caPath,
     tries: backends.length,
     timeout,
   })

@@ -9,7 +9,9 @@ it('identifies API servers by the certificates that curl received', async () => 
   const serial = new X509Certificate(leaf.cert).serialNumber
   const text = `try 200 \nSubject:CN = kube-apiserver\n${leaf.cert}\n\ntry 000 Connection timed out after 3001 milliseconds\n\ntry 500 \n${leaf.cert}\n`
 
-  expect(parseApiRoute('cp-1', text, (one) => (one === serial ? 'cp-2' : undefined))).toEqual({
+  expect(
+    parseApiRoute('cp-1', text, (candidate) => (candidate === serial ? 'cp-2' : undefined)),
+  ).toEqual({
     node: 'cp-1',
     tries: 3,
     failed: 2,

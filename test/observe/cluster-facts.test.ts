@@ -24,7 +24,7 @@ const statusParts: readonly Part[] = [
   'pods',
 ]
 
-const look = async ({
+const observe = async ({
   parts = statusParts,
   ...rest
 }: Partial<ObserveOptions> & { parts?: readonly Part[] } = {}) => {
@@ -43,55 +43,76 @@ const look = async ({
 describe('a healthy cluster', () => {
   it('is observed completely', async () => {
     const startedMs = Date.now()
-    const seen = await look()
-    expect(seen.unseen).toBeUndefined()
-    expect(seen.machines.map((machine) => machine.reachable)).toEqual(demo.machines.map(() => true))
-    expect(seen.etcd.map((e) => [e.machine, e.memberId, e.leaderId, e.clusterId])).toEqual([
+    const observed = await observe()
+
+    expect(observed.unseen).toBeUndefined()
+    expect(observed.machines.map((machine) => machine.reachable)).toEqual(
+      demo.machines.map(() => true),
+    )
+    expect(
+      observed.etcd.map((member) => [
+        member.machine,
+        member.memberId,
+        member.leaderId,
+        member.clusterId,
+      ]),
+    ).toEqual([
       ['cp-1', 'aaa1', 'aaa2', 'c1'],
       ['cp-2', 'aaa2', 'aaa2', 'c1'],
       ['cp-3', 'aaa3', 'aaa2', 'c1'],
     ])
-    expect(seen.etcd[0]?.hash).toBeUndefined()
-    expect(seen.apiServers.map((a) => [a.machine, a.ready, a.version])).toEqual(
-      ['cp-1', 'cp-2', 'cp-3'].map((name) => [name, true, 'v1.36.3']),
-    )
-    expect(seen.balancers.map((b) => [b.machine, b.running, b.backends.length])).toEqual([
+    expect(observed.etcd[0]?.hash).toBeUndefined()
+    expect(
+      observed.apiServers.map((server) => [server.machine, server.ready, server.version]),
+    ).toEqual(['cp-1', 'cp-2', 'cp-3'].map((name) => [name, true, 'v1.36.3']))
+    expect(
+      observed.balancers.map((balancer) => [
+        balancer.machine,
+        balancer.running,
+        balancer.backends.length,
+      ]),
+    ).toEqual([
       ['lb-1', true, 6],
       ['lb-2', true, 6],
     ])
-    expect(seen.virtualIpHolders).toEqual(['lb-1'])
-    expect(seen.balancers.map((b) => b.vrrpState)).toEqual(['MASTER', 'BACKUP'])
-    expect(seen.endpoint?.ready).toBe(true)
-    expect(seen.nodes).toHaveLength(5)
-    expect(seen.pods).toHaveLength(9)
-    expect(seen.leases.map((l) => l.name)).toContain('kube-scheduler')
-    expect(seen.leases[0]?.renewAgeMs).toBeLessThanOrEqual(
+    expect(observed.virtualIpHolders).toEqual(['lb-1'])
+    expect(observed.balancers.map((balancer) => balancer.vrrpState)).toEqual(['MASTER', 'BACKUP'])
+    expect(observed.endpoint?.ready).toBe(true)
+    expect(observed.nodes).toHaveLength(5)
+    expect(observed.pods).toHaveLength(9)
+    expect(observed.leases.map((lease) => lease.name)).toContain('kube-scheduler')
+    expect(observed.leases[0]?.renewAgeMs).toBeLessThanOrEqual(
       (world.observed.leases[0]?.renewAgeMs ?? 0) + Date.now() - startedMs,
     )
   })
 
   it('gets one request for each fact', async () => {
-    // On a busy computer, an answer can be late. Without timers, the next server is only queried
+    // On a busy computer, a response can be late. Without timers, the next server is only queried
     // after a failure.
     vi.useFakeTimers({ toFake: ['setTimeout'] })
     try {
-      await look()
+      await observe()
     } finally {
       vi.useRealTimers()
     }
 
-    const count = (text: string) => world.asked.filter((one) => one.endsWith(text)).length
+    const count = (text: string) => world.asked.filter((request) => request.endsWith(text)).length
     expect(count('/api/v1/nodes')).toBe(1)
     expect(count('/readyz')).toBe(4)
-    expect(world.asked.filter((one) => one.startsWith('machine '))).toHaveLength(7)
-    expect(world.asked.filter((one) => one.startsWith('balancer '))).toHaveLength(2)
+    expect(world.asked.filter((request) => request.startsWith('machine '))).toHaveLength(7)
+    expect(world.asked.filter((request) => request.startsWith('balancer '))).toHaveLength(2)
   })
 
   it('is observed only in the requested parts', async () => {
-    const seen = await look({ parts: ['nodes'] })
-    expect(seen.nodes).toHaveLength(5)
+    const observed = await observe({ parts: ['nodes'] })
+
+    expect(observed.nodes).toHaveLength(5)
     expect(
-      new Set(world.asked.filter((one) => !one.startsWith('dial')).map((one) => one.split(' ')[1])),
+      new Set(
+        world.asked
+          .filter((request) => !request.startsWith('dial'))
+          .map((request) => request.split(' ')[1]),
+      ),
     ).toEqual(new Set(['/api/v1/nodes']))
   })
 })
@@ -99,45 +120,49 @@ describe('a healthy cluster', () => {
 describe('a failed part does not affect the others', () => {
   it('a control plane that is down', async () => {
     world.takeDown('10.99.0.21', 'cp-1')
-    const seen = await look()
-    expect(seen.unseen).toBeUndefined()
-    expect(seen.machines.find((machine) => machine.machine === 'cp-1')).toMatchObject({
+    const observed = await observe()
+
+    expect(observed.unseen).toBeUndefined()
+    expect(observed.machines.find((machine) => machine.machine === 'cp-1')).toMatchObject({
       reachable: false,
       error: 'no route to host',
     })
-    expect(seen.etcd[0]).toEqual({
+    expect(observed.etcd[0]).toEqual({
       machine: 'cp-1',
       endpoint: '10.99.0.21:2379',
       reachable: false,
       error: 'connection refused',
     })
-    expect(seen.apiServers[0]).toMatchObject({ ready: false, failed: ['connection refused'] })
-    expect(seen.nodes).toHaveLength(5)
-    expect(seen.etcd[1]?.reachable).toBe(true)
+    expect(observed.apiServers[0]).toMatchObject({ ready: false, failed: ['connection refused'] })
+    expect(observed.nodes).toHaveLength(5)
+    expect(observed.etcd[1]?.reachable).toBe(true)
   })
 
   it('a frozen control plane fails at its deadline, and the others are observed', async () => {
-    world.silent.add('10.99.0.21')
-    const seen = await look({ deadlineMs: 8000 })
-    expect(seen.etcd[0]).toMatchObject({ reachable: false, error: 'no answer within 8000 ms' })
-    expect(seen.apiServers.map((a) => a.ready)).toEqual([false, true, true])
-    expect(seen.nodes).toHaveLength(5)
-    expect(seen.pods).toHaveLength(9)
+    world.unresponsive.add('10.99.0.21')
+    const observed = await observe({ deadlineMs: 8000 })
+
+    expect(observed.etcd[0]).toMatchObject({ reachable: false, error: 'no answer within 8000 ms' })
+    expect(observed.apiServers.map((server) => server.ready)).toEqual([false, true, true])
+    expect(observed.nodes).toHaveLength(5)
+    expect(observed.pods).toHaveLength(9)
   })
 
   it('all API servers', async () => {
-    world.darken()
-    const seen = await look()
-    expect(Object.keys(seen.unseen ?? {}).sort()).toEqual(['leases', 'nodes', 'pods'])
-    expect(seen.machines.every((machine) => machine.reachable)).toBe(true)
-    expect(seen.balancers.every((b) => b.running)).toBe(true)
-    expect(seen.endpoint).toMatchObject({ ready: false, error: 'connection refused' })
+    world.takeDownControlPlane()
+    const observed = await observe()
+
+    expect(Object.keys(observed.unseen ?? {}).sort()).toEqual(['leases', 'nodes', 'pods'])
+    expect(observed.machines.every((machine) => machine.reachable)).toBe(true)
+    expect(observed.balancers.every((balancer) => balancer.running)).toBe(true)
+    expect(observed.endpoint).toMatchObject({ ready: false, error: 'connection refused' })
   })
 
   it('a balancer and its address', async () => {
     world.down.add('lb-2')
-    const seen = await look()
-    expect(seen.balancers[1]).toMatchObject({
+    const observed = await observe()
+
+    expect(observed.balancers[1]).toMatchObject({
       machine: 'lb-2',
       reachable: false,
       running: false,
@@ -147,11 +172,11 @@ describe('a failed part does not affect the others', () => {
 })
 
 it('detects an unknown machine with the virtual IP', async () => {
-  const plain = world.fleet
+  const originalFleet = world.fleet
   const fleet = {
-    ...plain,
+    ...originalFleet,
     machine: (name: string) => {
-      const machine = plain.machine(name)
+      const machine = originalFleet.machine(name)
       if (name !== 'w-1') return machine
 
       const ip = JSON.stringify([
@@ -164,14 +189,14 @@ it('detects an unknown machine with the virtual IP', async () => {
     },
   }
 
-  expect((await look({ fleet })).virtualIpHolders).toEqual(['lb-1', 'w-1'])
+  expect((await observe({ fleet })).virtualIpHolders).toEqual(['lb-1', 'w-1'])
 })
 
 it("throws the reason of the caller's signal at once", async () => {
-  for (const machine of demo.machines) world.silent.add(machine.address)
-  const stop = new AbortController()
-  const seen = look({ signal: stop.signal, deadlineMs: neverMs })
-  setTimeout(() => stop.abort(new Error('stopped by hand')), 50)
+  for (const machine of demo.machines) world.unresponsive.add(machine.address)
+  const controller = new AbortController()
+  const observation = observe({ signal: controller.signal, deadlineMs: neverMs })
+  setTimeout(() => controller.abort(new Error('stopped by hand')), 50)
 
-  await expect(seen).rejects.toThrow('stopped by hand')
+  await expect(observation).rejects.toThrow('stopped by hand')
 })

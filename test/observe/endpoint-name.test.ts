@@ -13,8 +13,8 @@ import { TestCa } from '../client/support/certificates.js'
 import { demo } from '../demo.js'
 
 const name = 'api.corp.example'
-const [own, other] = await Promise.all([TestCa.make(), TestCa.make()])
-const tls = await own.identity('operator')
+const [clusterCa, otherCa] = await Promise.all([TestCa.make(), TestCa.make()])
+const tls = await clusterCa.identity('operator')
 const call = { deadlineMs: 60_000 }
 
 const serve = async (ca: TestCa, dns: string[], host = '127.0.0.1', port = 0): Promise<number> => {
@@ -34,10 +34,10 @@ const observe = (port: number, resolve) => {
   )
 }
 
-it('tests each record of the name that is no address of the cluster', async () => {
-  const port = await serve(own, [name])
-  await serve(other, [name], '127.0.0.2', port)
-  await serve(own, ['kubernetes'], '127.0.0.3', port)
+it('tests each DNS record that is not an address of the cluster', async () => {
+  const port = await serve(clusterCa, [name])
+  await serve(otherCa, [name], '127.0.0.2', port)
+  await serve(clusterCa, ['kubernetes'], '127.0.0.3', port)
 
   const { addresses } = await observe(port, async () => [
     demo.endpoint.address,
@@ -62,7 +62,7 @@ it('reports why a name does not resolve', async () => {
 })
 
 it('gives kubectl a kubeconfig that needs no DNS, and removes it', async () => {
-  const port = await serve(own, ['kubernetes'])
+  const port = await serve(clusterCa, ['kubernetes'])
   const directory = mkdtempSync(join(tmpdir(), 'quorate-relay-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   writeFileSync(
@@ -76,8 +76,8 @@ it('gives kubectl a kubeconfig that needs no DNS, and removes it', async () => {
   }
 
   const response = await withApiRelay(target, join(directory, 'kubeconfig'), (path) => {
-    const [, local] = /server: https:\/\/127.0.0.1:(\d+)/.exec(readFileSync(path, 'utf8'))
-    const client = new KubernetesClient({ host: '127.0.0.1', port: Number(local), tls, dial })
+    const [, relayPort] = /server: https:\/\/127.0.0.1:(\d+)/.exec(readFileSync(path, 'utf8'))
+    const client = new KubernetesClient({ host: '127.0.0.1', port: Number(relayPort), tls, dial })
     return client.readyz(call).finally(() => client.close())
   })
 

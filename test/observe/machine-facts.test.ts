@@ -14,7 +14,7 @@ import {
 } from '../../src/observe/machine-facts.js'
 
 /** This computer as a machine: scripts run in a real sh. */
-const here: Machine = {
+const localMachine: Machine = {
   name: 'here',
   address: '127.0.0.1',
   sh: (script: string, _options?: RunOptions) =>
@@ -51,7 +51,7 @@ describe('this computer', () => {
     await writeFile(large, '')
     await truncate(large, 64 * 1024 * 1024)
 
-    const facts = await observeMachine(here, {
+    const facts = await observeMachine(localMachine, {
       files: [small, link, large, join(directory, 'absent'), directory],
       exists: [large, '/nowhere'],
       units: ['nothing-of-that-name.service'],
@@ -73,7 +73,7 @@ describe('this computer', () => {
     await writeFile(large, '')
     await truncate(large, 64 * 1024 * 1024)
 
-    const facts = await observeMachine(here, { files: [large], units: [] })
+    const facts = await observeMachine(localMachine, { files: [large], units: [] })
     expect(facts.files).toEqual({ [large]: `size-${64 * 1024 * 1024}` })
   })
 })
@@ -128,7 +128,7 @@ clock 1700000000700000000
   })
 })
 
-describe('a machine that does not answer', () => {
+describe('a machine that does not respond', () => {
   const machine = (sh: Machine['sh']): Machine =>
     ({ name: 'cp-1', address: '10.99.0.21', sh }) as unknown as Machine
 
@@ -151,9 +151,9 @@ describe('a machine that does not answer', () => {
   })
 
   it("throws the reason of the caller's signal", async () => {
-    const stop = AbortSignal.abort(new Error('stopped by hand'))
+    const signal = AbortSignal.abort(new Error('stopped by hand'))
     const slow = machine(() => Promise.reject(new Error('aborted')))
-    await expect(observeMachine(slow, { files: [], units: [] }, { signal: stop })).rejects.toThrow(
+    await expect(observeMachine(slow, { files: [], units: [] }, { signal })).rejects.toThrow(
       'stopped by hand',
     )
   })

@@ -7,7 +7,7 @@ import { listSetAsideFiles } from '../../src/observe/set-aside.js'
 
 it('lists what quorate has set aside, and no data that is in use or belongs to somebody else', async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-aside-'))
-  const aside = {
+  const kindsByPath = {
     '/etc/haproxy/haproxy.cfg.before-quorate': 'original',
     '/etc/kubernetes/pki/keys.yaml.before-restore-20260101T000000': 'files',
     '/var/lib/etcd/before-join-20260101T000000Z-abcd/': 'etcd',
@@ -17,7 +17,7 @@ it('lists what quorate has set aside, and no data that is in use or belongs to s
   }
 
   for (const path of [
-    ...Object.keys(aside),
+    ...Object.keys(kindsByPath),
     '/var/lib/etcd/member/',
     '/var/lib/etcd/before-my-upgrade/',
   ]) {
@@ -26,13 +26,13 @@ it('lists what quorate has set aside, and no data that is in use or belongs to s
     writeFileSync(file, 'x')
   }
 
-  const found = await listSetAsideFiles(
+  const items = await listSetAsideFiles(
     { name: 'm', sh: (stdin: string) => runProcess(['sh'], { stdin }) },
     root,
   )
   rmSync(root, { recursive: true })
 
-  expect(found.map(({ path, kind }) => `${path.slice(root.length)} ${kind}`).sort()).toEqual(
-    Object.entries(aside).map(([path, kind]) => `${path.replace(/\/$/, '')} ${kind}`),
+  expect(items.map(({ path, kind }) => `${path.slice(root.length)} ${kind}`).sort()).toEqual(
+    Object.entries(kindsByPath).map(([path, kind]) => `${path.replace(/\/$/, '')} ${kind}`),
   )
 })

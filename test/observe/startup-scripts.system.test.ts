@@ -19,10 +19,10 @@ const kubelet = `#!/bin/sh
 case "$*" in *--gone*) echo 'err="failed to parse kubelet flag: unknown flag: --gone"' >&2; exit 1 ;; esac`
 
 /**
- * Runs a script with scratch directories for /etc, /run and /var/lib, after `first`. Returns its
+ * Runs a script with scratch directories for /etc, /run and /var/lib, after `setup`. Returns its
  * findings.
  */
-const findings = (script, first) => {
+const collectFindings = (script, setup) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-startup-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   for (const directory of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd']) {
@@ -34,7 +34,7 @@ const findings = (script, first) => {
 
   const steps = `set -ea; cp -a /etc/ld.so.* ${dir}/etc; cd ${dir}; touch etc/fstab etc/resolv.conf lib/kubelet/config.yaml
 mount -n --bind etc /etc; mount -n --bind lib /var/lib; mount -n --bind run /run; cd /var/lib
-${first}
+${setup}
 PATH=/run:$PATH sh /run/script`
   const out = execFileSync('unshare', ['--mount', '--propagation', 'private', 'sh', '-c', steps], {
     encoding: 'utf8',
@@ -70,11 +70,11 @@ describe.runIf(mayMount())('before a reboot', () => {
       /^boot \/var\/lib\/etcd has no free inodes$/,
     ],
     ['without a limit of inodes', `${disk} -o nr_inodes=0; since=50`, /^$/],
-  ])('evaluates a disk of etcd %s', (_, first, found) => {
+  ])('evaluates an etcd disk %s', (_, setup, expected) => {
     const script = guestScript('observe/startup-disks.sh', {
       folders: '/var/lib/etcd /var/lib/etcd/. /var/lib/etcd/member',
     })
-    expect(findings(script, first)).toMatch(found)
+    expect(collectFindings(script, setup)).toMatch(expected)
   })
 
   const config = (line) => `echo '${line}' > kubelet/config.yaml`
@@ -114,10 +114,13 @@ describe.runIf(mayMount())('before a reboot', () => {
       /policy static$/,
     ],
     ['that policy without a state', config('cpuManagerPolicy: static'), /^$/],
-  ])('evaluates a kubelet with %s', (_, first, found) => {
+  ])('evaluates a kubelet with %s', (_, setup, expected) => {
     expect(
-      findings(guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh'), first),
-    ).toMatch(found)
+      collectFindings(
+        guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh'),
+        setup,
+      ),
+    ).toMatch(expected)
   })
 
   it('finds a missing key that a manifest names', () => {
@@ -129,8 +132,10 @@ describe.runIf(mayMount())('before a reboot', () => {
       readers: '/etc/pod.yaml',
     })
 
-    const first = `p=/etc/kubernetes/pki; mkdir -p $p; echo x > $p/a.crt
+    const setup = `p=/etc/kubernetes/pki; mkdir -p $p; echo x > $p/a.crt
 printf '%s\\n' "- --cert=$p/a.crt" "- --key=$p/a.key" "# - --old=$p/b.key" > /etc/pod.yaml`
-    expect(findings(script, first)).toBe('boot /etc/kubernetes/pki/a.key is missing or empty')
+    expect(collectFindings(script, setup)).toBe(
+      'boot /etc/kubernetes/pki/a.key is missing or empty',
+    )
   })
 })

@@ -15,15 +15,15 @@ const manifest = (name, file = `${name}.yaml`) => {
   return `manifest ${base64(JSON.stringify(pod))} /etc/kubernetes/manifests/${file}`
 }
 
-const process = (...words) => `process ${base64(`${words.join('\0')}\0`)}`
+const process = (...argv) => `process ${base64(`${argv.join('\0')}\0`)}`
 
 const network = (content, file = '10-quorate.conflist') =>
   `network ${base64(content)} /etc/cni/net.d/${file}`
 
-const own = network(renderCniConfig('10.244.0.0/24'))
+const quorateNetwork = network(renderCniConfig('10.244.0.0/24'))
 const names = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
 
-const healthy = [
+const healthyLines = [
   ...names.flatMap((name) => [
     manifest(name),
     process(name, '--a=1'),
@@ -31,16 +31,16 @@ const healthy = [
   ]),
   `image ${pauseImage}`,
   'image registry.k8s.io/kube-proxy:1',
-  own,
+  quorateNetwork,
   ...['loopback', 'ptp', 'host-local', 'portmap'].map((name) => `plugin ${name}`),
   'end',
 ]
 
-const findings = (removed, ...added) => {
+const collectFindings = (removedLine, ...addedLines) => {
   const { boot, stale } = parseStartup(
     demo,
     machine,
-    [...added, ...healthy.filter((line) => line !== removed)].join('\n'),
+    [...addedLines, ...healthyLines.filter((line) => line !== removedLine)].join('\n'),
   )
 
   return [...boot, ...stale].join('\n')
@@ -51,7 +51,7 @@ const scheduler = 'kube-scheduler'
 it.each([
   ['nothing', /^$/, ''],
   [
-    "nothing in the owner's static pods",
+    "nothing in the user's static pods",
     /^$/,
     '',
     manifest('own'),
@@ -95,31 +95,31 @@ it.each([
   [
     'the file of a previous network plugin',
     /10-flannel.conf, but \S+ lacks flannel$/,
-    own,
+    quorateNetwork,
     network('{"type":"flannel"}', '10-flannel.conf'),
   ],
-])('finds %s', (_, found, removed, ...added) => {
-  expect(findings(removed, ...added)).toMatch(found)
+])('finds %s', (_, expected, removedLine, ...addedLines) => {
+  expect(collectFindings(removedLine, ...addedLines)).toMatch(expected)
 })
 
-it('concludes nothing from an answer that was cut off', () => {
-  expect(parseStartup(demo, machine, healthy[0])).toEqual({
+it('concludes nothing from a truncated response', () => {
+  expect(parseStartup(demo, machine, healthyLines[0])).toEqual({
     machine: 'cp-1',
-    error: 'the answer is incomplete',
+    error: 'the response is incomplete',
   })
 })
 
-it('lets check name a node without a graceful shutdown', () => {
+it('lets the startup check report a node without a graceful shutdown', () => {
   const cluster = { ...demo, machines: [machine] }
   const { evaluate } = startupChecks.find(({ id }) => id === 'machines/startup')
 
-  const resultOf = (lines) =>
+  const evaluateLines = (lines) =>
     evaluate(cluster, emptyObserved('demo'), {
       startup: [parseStartup(cluster, machine, lines.join('\n'))],
     })
 
-  expect(resultOf(healthy).notes).toBeUndefined()
-  expect(resultOf(['abrupt', ...healthy])).toMatchObject({
+  expect(evaluateLines(healthyLines).notes).toBeUndefined()
+  expect(evaluateLines(['abrupt', ...healthyLines])).toMatchObject({
     verdict: 'True',
     notes: [expect.stringContaining('no graceful node shutdown on cp-1')],
   })

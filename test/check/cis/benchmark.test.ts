@@ -14,9 +14,9 @@ import { cli } from '../../cli/terminal.js'
 import { demo } from '../../demo.js'
 
 const hardened = { ...demo, security: { profile: 'hardened' } }
-const on = (value, source = 'cp-1') => ({ source, value })
+const withSource = (value, source = 'cp-1') => ({ source, value })
 
-const names = [
+const componentNames = [
   'kube-apiserver',
   'kube-controller-manager',
   'kube-scheduler',
@@ -25,33 +25,35 @@ const names = [
   'kube-proxy',
 ]
 
-const reportOf = ({ programs = {}, ...more } = {}) =>
+const buildReport = ({ components = {}, ...overrides } = {}) =>
   evaluateCis({
     cluster: demo,
     ca: '',
-    components: { ...Object.fromEntries(names.map((name) => [name, []])), ...programs },
+    components: { ...Object.fromEntries(componentNames.map((name) => [name, []])), ...components },
     files: [],
     kubelets: [],
-    secrets: on({ secretbox: 1 }, 'etcd'),
-    namespaces: on([], 'API'),
-    administrators: on([], 'API'),
-    daemonSets: on(['kube-proxy'], 'API'),
-    ...more,
+    secrets: withSource({ secretbox: 1 }, 'etcd'),
+    namespaces: withSource([], 'API'),
+    administrators: withSource([], 'API'),
+    daemonSets: withSource(['kube-proxy'], 'API'),
+    ...overrides,
   })
 
-const resultOf = (id: string, facts) =>
-  reportOf(facts).controls.find((control) => control.id === id)
+const evaluateControl = (id: string, facts) =>
+  buildReport(facts).controls.find((control) => control.id === id)
 
-const api = (flags, files = {}) => ({ programs: { 'kube-apiserver': [on({ flags, files })] } })
-
-const apiFile = (flag: string, content) =>
-  api({ [flag]: '/a.yaml' }, { [flag]: JSON.stringify(content) })
-
-const file = (path: string, mode: number, more = {}) => ({
-  files: [on([{ path, mode, owner: 'root:root', ...more }])],
+const withApiFlags = (flags, files = {}) => ({
+  components: { 'kube-apiserver': [withSource({ flags, files })] },
 })
 
-it('has each number of the benchmark once', () => {
+const withApiFile = (flag: string, content) =>
+  withApiFlags({ [flag]: '/a.yaml' }, { [flag]: JSON.stringify(content) })
+
+const withFileMode = (path: string, mode: number, overrides = {}) => ({
+  files: [withSource([{ path, mode, owner: 'root:root', ...overrides }])],
+})
+
+it('has each control of the benchmark once', () => {
   const counts = {
     '1.1': 21,
     '1.2': 30,
@@ -66,137 +68,143 @@ it('has each number of the benchmark once', () => {
   }
 
   const policies = { '5.1': 13, '5.2': 12, '5.3': 2, '5.4': 2, '5.5': 1, '5.6': 4 }
-  const all = Object.entries({ ...counts, ...policies }).flatMap(([part, length]) =>
+  const controlIds = Object.entries({ ...counts, ...policies }).flatMap(([part, length]) =>
     Array.from({ length }, (_, i) => `${part}.${i + 1}`),
   )
 
-  expect(cisControls.map(({ id }) => id).sort()).toEqual(all.sort())
+  expect(cisControls.map(({ id }) => id).sort()).toEqual(controlIds.sort())
 })
 
 it.each([
-  ['1.1.1', 'pass', file('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o400)],
-  ['1.1.1', 'fail', file('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o444)],
-  ['1.1.7', 'not-applicable', file('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o600)],
-  ['1.1.12', 'deviation', file('/data', 0o700, { isEtcdData: true })],
-  ['1.1.12', 'fail', file('/data', 0o700, { isEtcdData: true, owner: 'alice:users' })],
-  ['1.1.13', 'fail', file('/etc/kubernetes/super-admin.conf', 0o640)],
-  ['1.2.1', 'fail', api({})],
-  ['1.2.1', 'pass', api({ 'anonymous-auth': 'False' })],
-  ['1.2.1', 'fail', apiFile('authentication-config', { jwt: [] })],
-  ['1.2.1', 'fail', apiFile('authentication-config', { anonymous: { enabled: true } })],
+  ['1.1.1', 'pass', withFileMode('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o400)],
+  ['1.1.1', 'fail', withFileMode('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o444)],
+  ['1.1.7', 'not-applicable', withFileMode('/etc/kubernetes/manifests/kube-apiserver.yaml', 0o600)],
+  ['1.1.12', 'deviation', withFileMode('/data', 0o700, { isEtcdData: true })],
+  ['1.1.12', 'fail', withFileMode('/data', 0o700, { isEtcdData: true, owner: 'alice:users' })],
+  ['1.1.13', 'fail', withFileMode('/etc/kubernetes/super-admin.conf', 0o640)],
+  ['1.2.1', 'fail', withApiFlags({})],
+  ['1.2.1', 'pass', withApiFlags({ 'anonymous-auth': 'False' })],
+  ['1.2.1', 'fail', withApiFile('authentication-config', { jwt: [] })],
+  ['1.2.1', 'fail', withApiFile('authentication-config', { anonymous: { enabled: true } })],
   [
     '1.2.1',
     'fail',
-    apiFile('authentication-config', {
+    withApiFile('authentication-config', {
       anonymous: { enabled: true, conditions: [{ path: '/metrics' }] },
     }),
   ],
   [
     '1.2.1',
     'deviation',
-    apiFile('authentication-config', {
+    withApiFile('authentication-config', {
       anonymous: { enabled: true, conditions: [{ path: '/livez' }] },
     }),
   ],
-  ['1.2.1', 'unknown', api({ 'authentication-config': '/a.yaml' })],
-  ['1.2.6', 'fail', api({})],
+  ['1.2.1', 'unknown', withApiFlags({ 'authentication-config': '/a.yaml' })],
+  ['1.2.6', 'fail', withApiFlags({})],
   [
     '1.2.8',
     'pass',
-    apiFile('authorization-config', { authorizers: [{ type: 'Node' }, { type: 'RBAC' }] }),
+    withApiFile('authorization-config', { authorizers: [{ type: 'Node' }, { type: 'RBAC' }] }),
   ],
-  ['1.2.17', 'fail', api({ 'audit-log-maxage': '7' })],
-  ['1.2.28', 'fail', { secrets: on({ secretbox: 9, identity: 1 }) }],
-  ['1.2.28', 'unknown', { secrets: on({}) }],
+  ['1.2.17', 'fail', withApiFlags({ 'audit-log-maxage': '7' })],
+  ['1.2.28', 'fail', { secrets: withSource({ secretbox: 9, identity: 1 }) }],
+  ['1.2.28', 'unknown', { secrets: withSource({}) }],
   [
     '1.2.29',
     'fail',
-    api({ 'tls-cipher-suites': 'TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_GCM_SHA256' }),
+    withApiFlags({ 'tls-cipher-suites': 'TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_GCM_SHA256' }),
   ],
-  ['4.2.1', 'fail', { kubelets: [on({ authentication: { anonymous: { enabled: true } } })] }],
-  ['4.2.6', 'deviation', { kubelets: [on({ makeIPTablesUtilChains: false })] }],
+  [
+    '4.2.1',
+    'fail',
+    { kubelets: [withSource({ authentication: { anonymous: { enabled: true } } })] },
+  ],
+  ['4.2.6', 'deviation', { kubelets: [withSource({ makeIPTablesUtilChains: false })] }],
   [
     '4.2.6',
     'fail',
     {
-      kubelets: [on({ makeIPTablesUtilChains: false })],
+      kubelets: [withSource({ makeIPTablesUtilChains: false })],
       cluster: { ...demo, network: { plugin: { kind: 'none' } } },
     },
   ],
-  ['4.2.13', 'fail', { kubelets: [on({ podPidsLimit: -1 })] }],
+  ['4.2.13', 'fail', { kubelets: [withSource({ podPidsLimit: -1 })] }],
   [
     '4.3.1',
     'fail',
     {
-      programs: {
+      components: {
         'kube-proxy': [
-          on({ flags: { config: '/a' }, files: { config: 'metricsBindAddress: 0.0.0.0' } }),
+          withSource({ flags: { config: '/a' }, files: { config: 'metricsBindAddress: 0.0.0.0' } }),
         ],
       },
     },
   ],
   ['5.1.2', 'manual', {}],
-  ['5.2.2', 'fail', api({})],
+  ['5.2.2', 'fail', withApiFlags({})],
   ['5.3.1', 'deviation', {}],
-  ['5.3.1', 'manual', { daemonSets: on(['kube-network-policies']) }],
+  ['5.3.1', 'manual', { daemonSets: withSource(['kube-network-policies']) }],
 ])('%s is %s (case %#)', (id, status, facts) => {
-  expect(resultOf(id, facts).status).toBe(status)
+  expect(evaluateControl(id, facts).status).toBe(status)
 })
 
 describe('with the settings of the hardened profile', () => {
-  const running = (component) => {
+  const buildComponentFacts = (component) => {
     const { flags, files } = mergeComponentParts(hardened, component, demo.machines[2])
     const texts = Object.entries(flags).map(([flag, path]) => [
       flag,
       files.find(({ name }) => partPath(name) === path)?.content,
     ])
 
-    return [on({ flags, files: Object.fromEntries(texts) })]
+    return [withSource({ flags, files: Object.fromEntries(texts) })]
   }
 
   const facts = {
-    programs: {
-      'kube-apiserver': running('apiServer'),
-      'kube-controller-manager': running('controllerManager'),
-      'kube-scheduler': running('scheduler'),
+    components: {
+      'kube-apiserver': buildComponentFacts('apiServer'),
+      'kube-controller-manager': buildComponentFacts('controllerManager'),
+      'kube-scheduler': buildComponentFacts('scheduler'),
     },
-    kubelets: [on(hardenedKubelet(hardened).config)],
+    kubelets: [withSource(hardenedKubelet(hardened).config)],
   }
 
   it('no control fails for which the report recommends the profile', () => {
-    const failed = reportOf(facts).controls.filter(({ field }) => field === 'spec.security.profile')
+    const failed = buildReport(facts).controls.filter(
+      ({ field }) => field === 'spec.security.profile',
+    )
     expect(failed).toEqual([])
   })
 
   it('a namespace with a weaker level is named', () => {
-    const namespaces = on([
+    const namespaces = withSource([
       { name: 'kube-system' },
       { name: 'shop' },
       { name: 'agents', enforce: 'privileged' },
     ])
 
-    expect(resultOf('5.2.2', facts).status).toBe('pass')
-    expect(resultOf('5.2.2', { ...facts, namespaces })).toMatchObject({
+    expect(evaluateControl('5.2.2', facts).status).toBe('pass')
+    expect(evaluateControl('5.2.2', { ...facts, namespaces })).toMatchObject({
       status: 'deviation',
       evidence: [{ seen: 'the default level is baseline, but not for agents' }],
     })
   })
 })
 
-it('believes the machines, not the file, and names the field that helps', () => {
-  expect(resultOf('1.2.15', api({}))).toMatchObject({
+it('evaluates the machines, not the cluster file, and names the field that fixes a failure', () => {
+  expect(evaluateControl('1.2.15', withApiFlags({}))).toMatchObject({
     status: 'fail',
     field: 'spec.security.profile',
   })
-  expect(resultOf('1.2.15', { ...api({}), cluster: hardened })).toMatchObject({
+  expect(evaluateControl('1.2.15', { ...withApiFlags({}), cluster: hardened })).toMatchObject({
     status: 'fail',
     field: 'spec.controlPlane.extraArgs.apiServer.profiling',
   })
 })
 
-it('passes nothing of a cluster that does not answer', async () => {
+it('passes no control for a cluster that does not respond', async () => {
   const fail = () => Promise.reject(new Error('no route to host'))
-  const connections = { anyServer: { ask: fail }, etcd: [{ client: { range: fail } }] }
+  const connections = { anyServer: { request: fail }, etcd: [{ client: { range: fail } }] }
   const facts = await observeCis({
     cluster: demo,
     ca: '',
@@ -210,10 +218,11 @@ it('passes nothing of a cluster that does not answer', async () => {
 
 describe('quorate check --cis', () => {
   const run = (facts, ...flags: string[]) =>
-    cli(['check', '--cis', ...flags], { operations: { checkCis: async () => reportOf(facts) } })
+    cli(['check', '--cis', ...flags], { operations: { checkCis: async () => buildReport(facts) } })
 
   it('prints evidence, the next step and the version, and exits with 4 after a failure', async () => {
-    const { status, out } = await run({ secrets: on({ identity: 3 }, 'etcd') })
+    const { status, out } = await run({ secrets: withSource({ identity: 3 }, 'etcd') })
+
     expect(status).toBe(4)
     expect(out).toMatch(/1\.2\.28 fail .*\n +etcd: Secrets: 3 in plain text\n/)
     expect(out).toMatch(
@@ -221,9 +230,13 @@ describe('quorate check --cis', () => {
     )
   })
 
-  it('exits with 4 if a machine does not answer, and with 0 for deviations', async () => {
-    const silent = { secrets: { source: 'etcd', error: 'timeout' } }
-    expect(await run(silent, '-o', 'name')).toMatchObject({ status: 4, out: 'control/1.2.28\n' })
+  it('exits with 4 if a machine does not respond, and with 0 for deviations', async () => {
+    const unreachable = { secrets: { source: 'etcd', error: 'timeout' } }
+    expect(await run(unreachable, '-o', 'name')).toMatchObject({
+      status: 4,
+      out: 'control/1.2.28\n',
+    })
+
     const { status, out } = await run({}, '-o', 'json')
     expect([status, JSON.parse(out).summary.deviation]).toEqual([0, 2])
   })
@@ -283,8 +296,8 @@ describe('the facts of a machine', () => {
       await readFileModes({ sh: (stdin) => runProcess(['sh'], { stdin }) }, '/data', {}, root),
     ).toMatchObject([
       { path: '/data', mode: 0o700, isEtcdData: true },
-      { path: '/etc/cni/net.d', isFolder: true },
-      { path: '/etc/cni/net.d/a b\nc', mode: 0o640, isFolder: false },
+      { path: '/etc/cni/net.d', isDirectory: true },
+      { path: '/etc/cni/net.d/a b\nc', mode: 0o640, isDirectory: false },
     ])
   })
 })

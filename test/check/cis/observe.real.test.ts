@@ -19,7 +19,7 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
 
-    const file = (name: string, content: object): string => {
+    const writeConfig = (name: string, content: object): string => {
       writeFileSync(
         join(etcd.directory, name),
         JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', ...content }),
@@ -37,11 +37,11 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
     api = await ApiServer.start(apiPath, etcd, {
       'authorization-mode': 'RBAC',
       'etcd-prefix': '/other',
-      'encryption-provider-config': file('keys', {
+      'encryption-provider-config': writeConfig('keys', {
         kind: 'EncryptionConfiguration',
         resources: [{ resources: ['secrets'], providers }],
       }),
-      'authentication-config': file('authentication', {
+      'authentication-config': writeConfig('authentication', {
         kind: 'AuthenticationConfiguration',
         anonymous,
       }),
@@ -54,22 +54,22 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
   })
 
   /** This computer with only the processes of this test, and without its files. */
-  const here = {
+  const localMachine = {
     exec: runProcess,
     sh: async (script: string) => {
       if (script.includes('file-modes.sh')) return { stdout: '' }
 
       const result = await runProcess(['sh'], { stdin: script })
-      const own = [api.process.pid, etcd.members[0].process.pid]
+      const testPids = [api.process.pid, etcd.members[0].process.pid]
       const lines = result.stdout
         .split('\n')
-        .filter((line) => own.includes(Number.parseInt(line, 10)))
+        .filter((line) => testPids.includes(Number.parseInt(line, 10)))
 
       return { ...result, stdout: lines.join('\n') }
     },
   }
 
-  const check = async () => {
+  const evaluateControls = async () => {
     const cluster = {
       ...demo,
       machines: [{ name: 'cp-1', address: '127.0.0.1', roles: ['control-plane', 'etcd'] }],
@@ -82,7 +82,7 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
     const facts = await observeCis({
       cluster,
       ca: etcd.authority.ca,
-      machine: () => here,
+      machine: () => localMachine,
       connections,
       signal: new AbortController().signal,
     })
@@ -96,14 +96,14 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
   }
 
   it('has the flags and files of the processes', async () => {
-    expect(await check()).toMatchObject({
+    expect(await evaluateControls()).toMatchObject({
       '1.2.1': expect.stringMatching(/^deviation: .* allows them for \/readyz$/),
       '1.2.7': 'fail: --authorization-mode=RBAC',
       '1.2.8': 'pass: --authorization-mode=RBAC',
       '1.2.15': 'fail: no --profiling',
       '1.3.2': 'unknown: kube-controller-manager does not run',
       '2.2': 'pass: --client-cert-auth=true',
-      '2.7': expect.stringMatching(/^fail: .* contains the authority/),
+      '2.7': expect.stringMatching(/^fail: .* contains the CA/),
       '4.2.1': expect.stringMatching(/^unknown: /),
       '5.1.1': 'manual: cluster-admin: Group system:masters',
     })
@@ -118,11 +118,15 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
       })
     }
 
-    expect((await check())['1.2.28']).toBe('pass: Secrets: 60 encrypted with secretbox')
+    expect((await evaluateControls())['1.2.28']).toBe('pass: Secrets: 60 encrypted with secretbox')
 
-    const old = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'z', namespace: 'default' } }
-    await etcd.clients[0].put('/other/secrets/default/z', JSON.stringify(old))
-    expect((await check())['1.2.28']).toBe(
+    const plainSecret = {
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'z', namespace: 'default' },
+    }
+    await etcd.clients[0].put('/other/secrets/default/z', JSON.stringify(plainSecret))
+    expect((await evaluateControls())['1.2.28']).toBe(
       'fail: Secrets: 60 encrypted with secretbox, 1 in plain text',
     )
   })

@@ -21,7 +21,7 @@ export const pooled: Cluster = {
   loadBalancer: { addressPool: ['10.99.0.200-10.99.0.220'] },
 }
 
-/** Its clients move to another address. */
+/** A cluster whose clients are moving to another endpoint address. */
 export const moving: Cluster = {
   ...demo,
   endpoint: { ...demo.endpoint, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 52 }] },
@@ -40,7 +40,7 @@ export const backedUp: Cluster = {
   backup: { folder: '/mnt/backups', everyHours: 6, keep: 28, recipients: ['age1x'] },
 }
 
-/** Its control plane runs on three nodes of the first cluster. */
+/** A hosted cluster, whose control plane runs on three nodes of the demo cluster. */
 export const guest: Cluster = {
   ...demo,
   name: 'guest',
@@ -60,13 +60,13 @@ export const guest: Cluster = {
   },
 }
 
-const hostOfGuest = guest.hosted
-if (!hostOfGuest) throw new Error('not hosted')
+const hostedSettings = guest.hosted
+if (!hostedSettings) throw new Error('not hosted')
 
 export const balancedGuest: Cluster = {
   ...guest,
   hosted: {
-    ...hostOfGuest,
+    ...hostedSettings,
     host: pooled,
     service: { type: 'LoadBalancer', address: '10.99.0.200' },
   },
@@ -76,9 +76,9 @@ export const balancedGuest: Cluster = {
  * Endpoints that reach an API server. For a hosted control plane: the workers of the host cluster
  * and one control plane.
  */
-const openEndpoints = (cluster: Cluster) => {
-  const doors = apiEndpoints(cluster)
-  return cluster.hosted ? doors.slice(-apiServerCount(cluster)) : doors
+const listServingEndpoints = (cluster: Cluster) => {
+  const endpoints = apiEndpoints(cluster)
+  return cluster.hosted ? endpoints.slice(-apiServerCount(cluster)) : endpoints
 }
 
 const hostedFacts = (cluster: Cluster): NonNullable<Live['hosted']> => ({
@@ -146,18 +146,18 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
     isLearner: false,
     errors: [],
     alarms: [],
-    members: etcdMachines(cluster).map((one) => ({
-      id: memberIds[one.name] ?? one.name,
-      name: one.name,
-      peerUrls: [`https://${one.address}:2380`],
-      clientUrls: [`https://${one.address}:2379`],
+    members: etcdMachines(cluster).map((member) => ({
+      id: memberIds[member.name] ?? member.name,
+      name: member.name,
+      peerUrls: [`https://${member.address}:2380`],
+      clientUrls: [`https://${member.address}:2379`],
       isLearner: false,
     })),
     hash: 'beef',
     hashRevision: 900,
     compactRevision: 100,
   })),
-  apiServers: openEndpoints(cluster).map((endpoint) => ({
+  apiServers: listServingEndpoints(cluster).map((endpoint) => ({
     machine: endpoint.name,
     endpoint: `${endpoint.address}:${endpoint.port}`,
     ready: true,
@@ -305,15 +305,21 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
   probes: workers(cluster).flatMap((worker) => [
     {
       node: worker.name,
-      what: 'name' as const,
+      targetKind: 'name' as const,
       target: 'kubernetes.default',
       ok: true,
       detail: 'Client sent an HTTP request to an HTTPS server.',
     },
-    { node: worker.name, what: 'pod' as const, target: 'the other', ok: true, detail: 'probe-1' },
     {
       node: worker.name,
-      what: 'service' as const,
+      targetKind: 'pod' as const,
+      target: 'the other',
+      ok: true,
+      detail: 'probe-1',
+    },
+    {
+      node: worker.name,
+      targetKind: 'service' as const,
       target: 'probe.quorate-system',
       ok: true,
       detail: 'probe-0',

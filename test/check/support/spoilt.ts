@@ -3,49 +3,49 @@ import type { Live } from '../../../src/observe/live.js'
 
 /** One way in which a check can fail. */
 export interface Spoilt {
-  claim: string
+  checkId: string
   verdict: 'False' | 'Unknown'
   when: string
-  spoil(observed: Observed, live: Live): void
+  inject(observed: Observed, live: Live): void
   /** The machine that the evidence must contain. */
   machine?: string
   code?: string
   evidence?: RegExp
 }
 
-const of = <T>(list: readonly T[] | undefined, index: number): T => {
-  const one = list?.[index]
-  if (!one) throw new Error(`nothing at ${index}`)
-  return one
+const itemAt = <T>(list: readonly T[] | undefined, index: number): T => {
+  const item = list?.[index]
+  if (!item) throw new Error(`nothing at ${index}`)
+  return item
 }
 
 const falseWhen = (
-  claim: string,
+  checkId: string,
   code: string,
   when: string,
   machine: string | undefined,
   evidence: RegExp,
-  spoil: Spoilt['spoil'],
+  inject: Spoilt['inject'],
 ): Spoilt => ({
-  claim,
+  checkId,
   verdict: 'False',
   code,
   when,
   ...(machine ? { machine } : {}),
   evidence,
-  spoil,
+  inject,
 })
 
-const unknownWhen = (claim: string, when: string, spoil: Spoilt['spoil']): Spoilt => ({
-  claim,
+const unknownWhen = (checkId: string, when: string, inject: Spoilt['inject']): Spoilt => ({
+  checkId,
   verdict: 'Unknown',
   code: 'Q5001',
   when,
-  spoil,
+  inject,
 })
 
-const silence = (observed: Observed, index: number): void => {
-  const { machine, endpoint } = of(observed.etcd, index)
+const setMemberUnreachable = (observed: Observed, index: number): void => {
+  const { machine, endpoint } = itemAt(observed.etcd, index)
   observed.etcd[index] = { machine, endpoint, reachable: false, error: 'no answer within 2000 ms' }
 }
 
@@ -54,40 +54,49 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'machines/reachable',
     'Q5951',
-    'a machine is silent',
+    'a machine is unreachable',
     'w-1',
-    /w-1: does not answer over SSH \(no route/,
-    (o) => {
-      Object.assign(of(o.machines, 5), { reachable: false, error: 'no route to host' })
+    /w-1: does not respond over SSH \(no route/,
+    (observed) => {
+      Object.assign(itemAt(observed.machines, 5), { reachable: false, error: 'no route to host' })
     },
   ),
-  unknownWhen('machines/reachable', 'a machine was not queried', (o) => o.machines.pop()),
+  unknownWhen('machines/reachable', 'a machine was not queried', (observed) =>
+    observed.machines.pop(),
+  ),
   falseWhen(
     'machines/clocks',
     'Q5952',
     'a clock is ahead',
     'cp-2',
     /cp-2 is 4000 ms ahead of lb-1/,
-    (o) => {
-      of(o.machines, 3).clockSkewMs = 4000
+    (observed) => {
+      itemAt(observed.machines, 3).clockSkewMs = 4000
     },
   ),
-  unknownWhen('machines/clocks', 'a machine is silent', (o) => {
-    of(o.machines, 3).reachable = false
+  unknownWhen('machines/clocks', 'a machine is unreachable', (observed) => {
+    itemAt(observed.machines, 3).reachable = false
   }),
-  falseWhen('machines/disk', 'Q5953', 'a disk is full', 'cp-1', /cp-1: 0.0 GiB free/, (o) => {
-    of(o.machines, 2).diskFreeBytes = 0
-  }),
-  unknownWhen('machines/disk', 'a machine is silent', (o) => {
-    of(o.machines, 2).reachable = false
+  falseWhen(
+    'machines/disk',
+    'Q5953',
+    'a disk is full',
+    'cp-1',
+    /cp-1: 0.0 GiB free/,
+    (observed) => {
+      itemAt(observed.machines, 2).diskFreeBytes = 0
+    },
+  ),
+  unknownWhen('machines/disk', 'a machine is unreachable', (observed) => {
+    itemAt(observed.machines, 2).reachable = false
   }),
   falseWhen(
     'etcd/members',
     'Q5110',
-    'a member is silent',
+    'a member is unreachable',
     'cp-3',
     /cp-3: etcd is not ready \(no answer within/,
-    (o) => silence(o, 2),
+    (observed) => setMemberUnreachable(observed, 2),
   ),
   falseWhen(
     'etcd/members',
@@ -95,46 +104,60 @@ export const spoilt: readonly Spoilt[] = [
     'a member lives in a cluster of its own',
     'cp-1',
     /cp-1 in cluster other; cp-2 and cp-3 in cluster c1/,
-    (o) => {
-      of(o.etcd, 0).clusterId = 'other'
+    (observed) => {
+      itemAt(observed.etcd, 0).clusterId = 'other'
     },
   ),
-  falseWhen('etcd/members', 'Q5101', 'an unknown member exists', 'cp-1', /10\.99\.0\.77/, (o) => {
-    for (const one of o.etcd) {
-      one.members?.push({
-        id: 'fff',
-        name: 'x',
-        peerUrls: ['https://10.99.0.77:2380'],
-        clientUrls: [],
-        isLearner: false,
-      })
-    }
-  }),
-  falseWhen('etcd/members', 'Q5101', 'a member was removed', 'cp-1', /does not list cp-3/, (o) => {
-    for (const one of o.etcd) one.members?.pop()
-  }),
+  falseWhen(
+    'etcd/members',
+    'Q5101',
+    'an unknown member exists',
+    'cp-1',
+    /10\.99\.0\.77/,
+    (observed) => {
+      for (const member of observed.etcd) {
+        member.members?.push({
+          id: 'fff',
+          name: 'x',
+          peerUrls: ['https://10.99.0.77:2380'],
+          clientUrls: [],
+          isLearner: false,
+        })
+      }
+    },
+  ),
+  falseWhen(
+    'etcd/members',
+    'Q5101',
+    'a member was removed',
+    'cp-1',
+    /does not list cp-3/,
+    (observed) => {
+      for (const member of observed.etcd) member.members?.pop()
+    },
+  ),
   falseWhen(
     'etcd/members',
     'Q5101',
     'a member never started',
     'cp-2',
     /cp-3, which never started/,
-    (o) => {
-      of(of(o.etcd, 1).members, 2).name = ''
+    (observed) => {
+      itemAt(itemAt(observed.etcd, 1).members, 2).name = ''
     },
   ),
-  unknownWhen('etcd/members', 'no member answers', (o) => {
-    for (const index of [0, 1, 2]) silence(o, index)
+  unknownWhen('etcd/members', 'no member responds', (observed) => {
+    for (const index of [0, 1, 2]) setMemberUnreachable(observed, index)
   }),
-  unknownWhen('etcd/members', 'a member was not queried', (o) => o.etcd.pop()),
+  unknownWhen('etcd/members', 'a member was not queried', (observed) => observed.etcd.pop()),
   falseWhen(
     'etcd/one-leader',
     'Q5102',
     'a member knows no leader',
     'cp-1',
     /cp-1: no leader/,
-    (o) => {
-      delete of(o.etcd, 0).leaderId
+    (observed) => {
+      delete itemAt(observed.etcd, 0).leaderId
     },
   ),
   falseWhen(
@@ -143,40 +166,58 @@ export const spoilt: readonly Spoilt[] = [
     'two leaders are named',
     'cp-3',
     /cp-3 name cp-3, term 4; cp-1 and cp-2 name cp-2, term 4/,
-    (o) => {
-      of(o.etcd, 2).leaderId = 'aaa3'
+    (observed) => {
+      itemAt(observed.etcd, 2).leaderId = 'aaa3'
     },
   ),
-  falseWhen('etcd/one-leader', 'Q5102', 'terms differ', 'cp-1', /term 3/, (o) => {
-    of(o.etcd, 0).raftTerm = 3
+  falseWhen('etcd/one-leader', 'Q5102', 'terms differ', 'cp-1', /term 3/, (observed) => {
+    itemAt(observed.etcd, 0).raftTerm = 3
   }),
-  unknownWhen('etcd/one-leader', 'a member is silent', (o) => silence(o, 0)),
-  falseWhen('etcd/voting', 'Q5103', 'a member is a learner', 'cp-2', /cp-2: is a learner/, (o) => {
-    of(o.etcd, 1).isLearner = true
-  }),
+  unknownWhen('etcd/one-leader', 'a member is unreachable', (observed) =>
+    setMemberUnreachable(observed, 0),
+  ),
+  falseWhen(
+    'etcd/voting',
+    'Q5103',
+    'a member is a learner',
+    'cp-2',
+    /cp-2: is a learner/,
+    (observed) => {
+      itemAt(observed.etcd, 1).isLearner = true
+    },
+  ),
   falseWhen(
     'etcd/voting',
     'Q5103',
     'a learner is listed',
     'cp-1',
     /lists the learner cp-3/,
-    (o) => {
-      of(of(o.etcd, 0).members, 2).isLearner = true
+    (observed) => {
+      itemAt(itemAt(observed.etcd, 0).members, 2).isLearner = true
     },
   ),
-  unknownWhen('etcd/voting', 'a member is silent', (o) => silence(o, 1)),
-  falseWhen('etcd/no-alarm', 'Q5104', 'a member is full', 'cp-2', /^NOSPACE on cp-2$/, (o) => {
-    of(o.etcd, 0).alarms = [{ memberId: 'aaa2', alarm: 'NOSPACE' }]
-  }),
+  unknownWhen('etcd/voting', 'a member is unreachable', (observed) =>
+    setMemberUnreachable(observed, 1),
+  ),
+  falseWhen(
+    'etcd/no-alarm',
+    'Q5104',
+    'a member is full',
+    'cp-2',
+    /^NOSPACE on cp-2$/,
+    (observed) => {
+      itemAt(observed.etcd, 0).alarms = [{ memberId: 'aaa2', alarm: 'NOSPACE' }]
+    },
+  ),
   falseWhen(
     'etcd/no-alarm',
     'Q5107',
     'a member is corrupt',
     'cp-3',
     /NOSPACE on cp-2; CORRUPT on cp-3/,
-    (o) => {
+    (observed) => {
       const alarms = ['NOSPACE', 'CORRUPT'].map((alarm, i) => ({ memberId: `aaa${i + 2}`, alarm }))
-      for (const one of o.etcd) one.alarms = alarms
+      for (const member of observed.etcd) member.alarms = alarms
     },
   ),
   falseWhen(
@@ -185,8 +226,8 @@ export const spoilt: readonly Spoilt[] = [
     'a disk is slow',
     'cp-1',
     /cp-1: 3 changes took longer in the last 10 minutes, one of them 4.0 s/,
-    (_, l) => {
-      Object.assign(of(l.etcdDisks, 0), { slow: 3, longestMs: 4000 })
+    (_, live) => {
+      Object.assign(itemAt(live.etcdDisks, 0), { slow: 3, longestMs: 4000 })
     },
   ),
   falseWhen(
@@ -195,45 +236,47 @@ export const spoilt: readonly Spoilt[] = [
     'the disk of a member is nearly full',
     'cp-2',
     /cp-2: 400 MiB free, 517 MiB needed/,
-    (o) => {
-      of(o.machines, 3).diskFreeBytes = 400 * 2 ** 20
+    (observed) => {
+      itemAt(observed.machines, 3).diskFreeBytes = 400 * 2 ** 20
     },
   ),
-  unknownWhen('etcd/disk-space', 'a machine is silent', (o) => {
-    of(o.machines, 3).reachable = false
+  unknownWhen('etcd/disk-space', 'a machine is unreachable', (observed) => {
+    itemAt(observed.machines, 3).reachable = false
   }),
-  unknownWhen('etcd/disk-speed', 'the log of a member was not read', (_, l) => l.etcdDisks?.pop()),
-  unknownWhen('etcd/no-alarm', 'a member does not tell', (o) => {
-    delete of(o.etcd, 1).alarms
+  unknownWhen('etcd/disk-speed', 'the log of a member was not read', (_, live) =>
+    live.etcdDisks?.pop(),
+  ),
+  unknownWhen('etcd/no-alarm', 'a member does not report it', (observed) => {
+    delete itemAt(observed.etcd, 1).alarms
   }),
   falseWhen(
     'etcd/equal-hash',
     'Q5105',
-    'one store differs',
+    'one database differs',
     'cp-2',
     /cp-2 dead; cp-1 and cp-3 beef at revision 900/,
-    (o) => {
-      of(o.etcd, 1).hash = 'dead'
+    (observed) => {
+      itemAt(observed.etcd, 1).hash = 'dead'
     },
   ),
-  unknownWhen('etcd/equal-hash', 'the history was compacted in between', (o) => {
-    Object.assign(of(o.etcd, 1), { hash: 'dead', compactRevision: 500 })
+  unknownWhen('etcd/equal-hash', 'the history was compacted in between', (observed) => {
+    Object.assign(itemAt(observed.etcd, 1), { hash: 'dead', compactRevision: 500 })
   }),
-  unknownWhen('etcd/equal-hash', 'a member returned no hash', (o) => {
-    delete of(o.etcd, 1).hash
+  unknownWhen('etcd/equal-hash', 'a member returned no hash', (observed) => {
+    delete itemAt(observed.etcd, 1).hash
   }),
   falseWhen(
     'etcd/space',
     'Q5106',
-    'a store is nearly full',
+    'a database is nearly full',
     'cp-3',
     /cp-3: 1800 of 2048 MiB/,
-    (o) => {
-      of(o.etcd, 2).dbSizeBytes = 1800 * 2 ** 20
+    (observed) => {
+      itemAt(observed.etcd, 2).dbSizeBytes = 1800 * 2 ** 20
     },
   ),
-  unknownWhen('etcd/space', 'a member does not tell', (o) => {
-    delete of(o.etcd, 2).dbSizeBytes
+  unknownWhen('etcd/space', 'a member does not report it', (observed) => {
+    delete itemAt(observed.etcd, 2).dbSizeBytes
   }),
   falseWhen(
     'control-plane/ready',
@@ -241,23 +284,28 @@ export const spoilt: readonly Spoilt[] = [
     'a check fails',
     'cp-1',
     /cp-1: API server is not ready \(etcd\)$/,
-    (o) => {
-      Object.assign(of(o.apiServers, 0), { ready: false, failed: ['etcd', 'informer-sync'] })
+    (observed) => {
+      Object.assign(itemAt(observed.apiServers, 0), {
+        ready: false,
+        failed: ['etcd', 'informer-sync'],
+      })
     },
   ),
-  unknownWhen('control-plane/ready', 'an API server was not queried', (o) => o.apiServers.pop()),
+  unknownWhen('control-plane/ready', 'an API server was not queried', (observed) =>
+    observed.apiServers.pop(),
+  ),
   falseWhen(
     'control-plane/versions',
     'Q5203',
     'a version is older',
     'cp-2',
     /cp-2: runs v1\.35\.0 instead of v1\.36\.3/,
-    (o) => {
-      of(o.apiServers, 1).version = 'v1.35.0'
+    (observed) => {
+      itemAt(observed.apiServers, 1).version = 'v1.35.0'
     },
   ),
-  unknownWhen('control-plane/versions', 'a version is unknown', (o) => {
-    delete of(o.apiServers, 1).version
+  unknownWhen('control-plane/versions', 'a version is unknown', (observed) => {
+    delete itemAt(observed.apiServers, 1).version
   }),
   falseWhen(
     'endpoint/from-pods',
@@ -270,7 +318,7 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'endpoint/from-pods',
     'Q5202',
-    'an API server wrote itself',
+    'an API server registered its own address',
     'cp-2',
     /10\.99\.0\.22: is behind the Service/,
     (_, live) => live.apiAddresses?.push('10.99.0.22'),
@@ -293,7 +341,7 @@ export const spoilt: readonly Spoilt[] = [
     'w-1',
     /kube-scheduler: 2 of 3 Ready; kube-scheduler-w-1: CrashLoop/,
     (_, live) => {
-      Object.assign(of(live.hosted?.pods, 7), { ready: false, reason: 'CrashLoopBackOff' })
+      Object.assign(itemAt(live.hosted?.pods, 7), { ready: false, reason: 'CrashLoopBackOff' })
     },
   ),
   falseWhen(
@@ -311,7 +359,7 @@ export const spoilt: readonly Spoilt[] = [
     'cp-3',
     /kube-apiserver: on cp-3 and w-2 only/,
     (_, live) => {
-      of(live.hosted?.pods, 1).node = 'cp-3'
+      itemAt(live.hosted?.pods, 1).node = 'cp-3'
     },
   ),
   unknownWhen('hosted/replicas', 'the host was not queried', (_, live) => {
@@ -323,17 +371,27 @@ export const spoilt: readonly Spoilt[] = [
     'a node port is closed',
     'w-2',
     /w-2: 10\.99\.0\.32:30443: no answer/,
-    (o) => {
-      Object.assign(of(o.apiServers, 2), { ready: false, failed: ['no answer within 2000 ms'] })
+    (observed) => {
+      Object.assign(itemAt(observed.apiServers, 2), {
+        ready: false,
+        failed: ['no answer within 2000 ms'],
+      })
     },
   ),
-  unknownWhen('hosted/reached', 'a node was not queried', (o) => o.apiServers.pop()),
+  unknownWhen('hosted/reached', 'a node was not queried', (observed) => observed.apiServers.pop()),
   unknownWhen('hosted/reached', 'the host reports fewer', (_, live) => live.hosted?.pods.shift()),
-  falseWhen('hosted/versions', 'Q5203', 'a version is older', 'w-1', /w-1: runs v1\.35\.0/, (o) => {
-    of(o.apiServers, 1).version = 'v1.35.0'
-  }),
-  unknownWhen('hosted/versions', 'a version is unknown', (o) => {
-    delete of(o.apiServers, 1).version
+  falseWhen(
+    'hosted/versions',
+    'Q5203',
+    'a version is older',
+    'w-1',
+    /w-1: runs v1\.35\.0/,
+    (observed) => {
+      itemAt(observed.apiServers, 1).version = 'v1.35.0'
+    },
+  ),
+  unknownWhen('hosted/versions', 'a version is unknown', (observed) => {
+    delete itemAt(observed.apiServers, 1).version
   }),
   falseWhen(
     'hosted/budgets',
@@ -349,7 +407,7 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'hosted/address',
     'Q5214',
-    'none was given',
+    'no address was assigned',
     'demo',
     /10\.99\.0\.200: has none/,
     (_, live) => live.hosted?.addresses.pop(),
@@ -363,12 +421,12 @@ export const spoilt: readonly Spoilt[] = [
     'a proxy is down',
     'lb-2',
     /lb-2: the proxy is failed/,
-    (o) => {
-      Object.assign(of(o.balancers, 1), { running: false, error: 'the proxy is failed' })
+    (observed) => {
+      Object.assign(itemAt(observed.balancers, 1), { running: false, error: 'the proxy is failed' })
     },
   ),
-  unknownWhen('balancer/running', 'a balancer is not reachable', (o) => {
-    Object.assign(of(o.balancers, 1), {
+  unknownWhen('balancer/running', 'a balancer is not reachable', (observed) => {
+    Object.assign(itemAt(observed.balancers, 1), {
       running: false,
       reachable: false,
       error: 'connection refused',
@@ -380,8 +438,11 @@ export const spoilt: readonly Spoilt[] = [
     'a backend is down',
     'cp-3',
     /lb-1: cp-3 is DOWN \(L4CON\)/,
-    (o) => {
-      Object.assign(of(of(o.balancers, 0).backends, 4), { status: 'DOWN', checkStatus: 'L4CON' })
+    (observed) => {
+      Object.assign(itemAt(itemAt(observed.balancers, 0).backends, 4), {
+        status: 'DOWN',
+        checkStatus: 'L4CON',
+      })
     },
   ),
   falseWhen(
@@ -390,8 +451,8 @@ export const spoilt: readonly Spoilt[] = [
     'a backend is on its way down',
     'cp-1',
     /UP 1\/2/,
-    (o) => {
-      of(of(o.balancers, 0).backends, 0).status = 'UP 1/2'
+    (observed) => {
+      itemAt(itemAt(observed.balancers, 0).backends, 0).status = 'UP 1/2'
     },
   ),
   falseWhen(
@@ -400,8 +461,8 @@ export const spoilt: readonly Spoilt[] = [
     'a backend was left out of service',
     'cp-1',
     /cp-1 is MAINT/,
-    (o) => {
-      of(of(o.balancers, 1).backends, 0).status = 'MAINT'
+    (observed) => {
+      itemAt(itemAt(observed.balancers, 1).backends, 0).status = 'MAINT'
     },
   ),
   falseWhen(
@@ -410,12 +471,12 @@ export const spoilt: readonly Spoilt[] = [
     'a backend is not known',
     'lb-2',
     /uses 2 API servers, the file has 3/,
-    (o) => {
-      of(o.balancers, 1).backends.splice(0, 2)
+    (observed) => {
+      itemAt(observed.balancers, 1).backends.splice(0, 2)
     },
   ),
-  unknownWhen('balancer/backends', 'haproxy reports none', (o) => {
-    of(o.balancers, 1).backends = []
+  unknownWhen('balancer/backends', 'haproxy reports none', (observed) => {
+    itemAt(observed.balancers, 1).backends = []
   }),
   falseWhen(
     'balancer/same-config',
@@ -423,12 +484,12 @@ export const spoilt: readonly Spoilt[] = [
     'one was edited',
     'lb-1',
     /lb-1 0{12}; lb-2 f{12}/,
-    (o) => {
-      of(o.balancers, 0).configSum = '0'.repeat(64)
+    (observed) => {
+      itemAt(observed.balancers, 0).configSum = '0'.repeat(64)
     },
   ),
-  unknownWhen('balancer/same-config', 'one was not read', (o) => {
-    delete of(o.balancers, 0).configSum
+  unknownWhen('balancer/same-config', 'one was not read', (observed) => {
+    delete itemAt(observed.balancers, 0).configSum
   }),
   falseWhen(
     'virtual-ip/one-holder',
@@ -436,18 +497,32 @@ export const spoilt: readonly Spoilt[] = [
     'nobody holds it',
     'lb-1',
     /no machine holds 10\.99\.0\.10/,
-    (o) => {
-      o.virtualIpHolders = []
+    (observed) => {
+      observed.virtualIpHolders = []
     },
   ),
-  falseWhen('virtual-ip/one-holder', 'Q5402', 'both hold it', 'lb-2', /lb-1 and lb-2 hold/, (o) => {
-    o.virtualIpHolders = ['lb-1', 'lb-2']
-  }),
-  falseWhen('virtual-ip/one-holder', 'Q5403', 'a worker holds it', 'w-1', /w-1 holds/, (o) => {
-    o.virtualIpHolders = ['w-1']
-  }),
-  unknownWhen('virtual-ip/one-holder', 'the other balancer is not reachable', (o) => {
-    of(o.balancers, 1).reachable = false
+  falseWhen(
+    'virtual-ip/one-holder',
+    'Q5402',
+    'both hold it',
+    'lb-2',
+    /lb-1 and lb-2 hold/,
+    (observed) => {
+      observed.virtualIpHolders = ['lb-1', 'lb-2']
+    },
+  ),
+  falseWhen(
+    'virtual-ip/one-holder',
+    'Q5403',
+    'a worker holds it',
+    'w-1',
+    /w-1 holds/,
+    (observed) => {
+      observed.virtualIpHolders = ['w-1']
+    },
+  ),
+  unknownWhen('virtual-ip/one-holder', 'the other balancer is not reachable', (observed) => {
+    itemAt(observed.balancers, 1).reachable = false
   }),
   falseWhen(
     'virtual-ip/standby',
@@ -455,12 +530,12 @@ export const spoilt: readonly Spoilt[] = [
     'its proxy does not respond',
     'lb-2',
     /lb-2: keepalived is in the state FAULT/,
-    (o) => {
-      of(o.balancers, 1).standby = 'keepalived is in the state FAULT'
+    (observed) => {
+      itemAt(observed.balancers, 1).standby = 'keepalived is in the state FAULT'
     },
   ),
-  unknownWhen('virtual-ip/standby', 'it is not reachable', (o) => {
-    of(o.balancers, 1).reachable = false
+  unknownWhen('virtual-ip/standby', 'it is not reachable', (observed) => {
+    itemAt(observed.balancers, 1).reachable = false
   }),
   falseWhen(
     'virtual-ip/quorum',
@@ -468,18 +543,18 @@ export const spoilt: readonly Spoilt[] = [
     'one is cut off',
     'lb-2',
     /^lb-2: no quorum, sees only lb-2$/,
-    (o) => {
-      of(o.balancers, 1).vote = { quorate: false, seen: ['lb-2'] }
+    (observed) => {
+      itemAt(observed.balancers, 1).vote = { quorate: false, seen: ['lb-2'] }
     },
   ),
   falseWhen(
     'virtual-ip/members',
     'Q5232',
-    'a previous one still counts',
+    'a removed member still counts',
     'lb-2',
     /lb-1, lb-2, lb-3 and lb-4/,
-    (o) => {
-      of(o.balancers, 1).vote = {
+    (observed) => {
+      itemAt(observed.balancers, 1).vote = {
         quorate: true,
         members: ['lb-1', 'lb-2', 'lb-3', 'lb-4'],
         expected: 4,
@@ -489,11 +564,15 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'virtual-ip/members',
     'Q5232',
-    'one vote was made enough',
+    'the expected votes were lowered to 1',
     'lb-2',
     /expects 1 votes instead of 3/,
-    (o) => {
-      of(o.balancers, 1).vote = { quorate: true, members: ['lb-1', 'lb-2', 'lb-3'], expected: 1 }
+    (observed) => {
+      itemAt(observed.balancers, 1).vote = {
+        quorate: true,
+        members: ['lb-1', 'lb-2', 'lb-3'],
+        expected: 1,
+      }
     },
   ),
   falseWhen(
@@ -502,8 +581,8 @@ export const spoilt: readonly Spoilt[] = [
     'one is in standby',
     'lb-3',
     /lb-3: it is in standby/,
-    (o) => {
-      of(o.balancers, 2).restrictions = [
+    (observed) => {
+      itemAt(observed.balancers, 2).restrictions = [
         { what: 'it is in standby', undo: 'crm_standby -D', blocks: true },
       ]
     },
@@ -514,13 +593,13 @@ export const spoilt: readonly Spoilt[] = [
     'the cipher is off',
     'lb-1',
     /without a cipher/,
-    (o) => {
-      of(o.balancers, 0).encrypted = false
+    (observed) => {
+      itemAt(observed.balancers, 0).encrypted = false
     },
   ),
   ...['quorum', 'members', 'unrestricted', 'encrypted'].map((name) =>
-    unknownWhen(`virtual-ip/${name}`, 'one is not reachable', (o) => {
-      of(o.balancers, 1).reachable = false
+    unknownWhen(`virtual-ip/${name}`, 'one is not reachable', (observed) => {
+      itemAt(observed.balancers, 1).reachable = false
     }),
   ),
   falseWhen(
@@ -529,12 +608,12 @@ export const spoilt: readonly Spoilt[] = [
     'nobody holds one',
     'lb-1',
     /no machine holds 10\.99\.0\.9$/,
-    (o) => {
-      o.otherHolders = { '10.99.0.9': [] }
+    (observed) => {
+      observed.otherHolders = { '10.99.0.9': [] }
     },
   ),
-  unknownWhen('virtual-ip/other-addresses', 'it was not searched', (o) => {
-    delete o.otherHolders
+  unknownWhen('virtual-ip/other-addresses', 'it was not searched', (observed) => {
+    delete observed.otherHolders
   }),
   falseWhen(
     'endpoint/answers',
@@ -542,12 +621,12 @@ export const spoilt: readonly Spoilt[] = [
     'nothing listens',
     undefined,
     /10\.99\.0\.10:6443: connection refused/,
-    (o) => {
-      o.endpoint = { ready: false, error: 'connection refused' }
+    (observed) => {
+      observed.endpoint = { ready: false, error: 'connection refused' }
     },
   ),
-  unknownWhen('endpoint/answers', 'it was not queried', (o) => {
-    delete o.endpoint
+  unknownWhen('endpoint/answers', 'it was not queried', (observed) => {
+    delete observed.endpoint
   }),
   falseWhen(
     'certificates/valid',
@@ -556,10 +635,12 @@ export const spoilt: readonly Spoilt[] = [
     'cp-2',
     /cp-2: expires in 9 days/,
     (_, live) => {
-      of(live.certificates, 1).notAfterMs = Date.parse('2026-12-01T00:00:00Z')
+      itemAt(live.certificates, 1).notAfterMs = Date.parse('2026-12-01T00:00:00Z')
     },
   ),
-  unknownWhen('certificates/valid', 'one was not shown', (_, live) => live.certificates?.pop()),
+  unknownWhen('certificates/valid', 'a certificate was not read', (_, live) =>
+    live.certificates?.pop(),
+  ),
   falseWhen(
     'certificates/names',
     'Q5902',
@@ -567,7 +648,7 @@ export const spoilt: readonly Spoilt[] = [
     'cp-3',
     /cp-3: lacks 10\.99\.0\.10/,
     (_, live) => {
-      of(live.certificates, 2).names = ['kubernetes', '10.99.0.23']
+      itemAt(live.certificates, 2).names = ['kubernetes', '10.99.0.23']
     },
   ),
   unknownWhen('certificates/names', 'none was read', (_, live) => {
@@ -580,17 +661,17 @@ export const spoilt: readonly Spoilt[] = [
     'cp-1',
     /^cp-1: .*peer\.crt expires in 9 days$/,
     (_, live) => {
-      of(live.certificateFiles, 1).notAfterMs = Date.parse('2026-12-01T00:00:00Z')
+      itemAt(live.certificateFiles, 1).notAfterMs = Date.parse('2026-12-01T00:00:00Z')
     },
   ),
   falseWhen(
     'certificates/authorities',
     'Q5903',
-    'one ends within a year',
+    'a CA expires within a year',
     'cp-1',
     /ca\.crt expires in 344 days/,
     (_, live) => {
-      of(live.certificateFiles, 0).notAfterMs = Date.parse('2027-11-01T00:00:00Z')
+      itemAt(live.certificateFiles, 0).notAfterMs = Date.parse('2027-11-01T00:00:00Z')
     },
   ),
   ...['files', 'authorities'].map((name) =>
@@ -605,8 +686,9 @@ export const spoilt: readonly Spoilt[] = [
       'it is not renewed',
       'cp-1',
       /cp-1 renewed 9\.0 s ago, valid for 5\.0 s/,
-      (o) => {
-        for (const lease of o.leases) if (lease.name === `kube-${name}`) lease.renewAgeMs = 8990
+      (observed) => {
+        for (const lease of observed.leases)
+          if (lease.name === `kube-${name}`) lease.renewAgeMs = 8990
       },
     ),
     falseWhen(
@@ -615,22 +697,22 @@ export const spoilt: readonly Spoilt[] = [
       'nobody has ever led',
       `kube-${name}`,
       /the lease does not exist/,
-      (o) => {
-        o.leases = o.leases.filter((lease) => lease.name !== `kube-${name}`)
+      (observed) => {
+        observed.leases = observed.leases.filter((lease) => lease.name !== `kube-${name}`)
       },
     ),
     falseWhen(
       `leases/${name}`,
       'Q5501',
-      'it was given up',
+      'it was released',
       `kube-${name}`,
       /the lease has no holder/,
-      (o) => {
-        for (const lease of o.leases) lease.holder = ''
+      (observed) => {
+        for (const lease of observed.leases) lease.holder = ''
       },
     ),
-    unknownWhen(`leases/${name}`, 'no lease was seen', (o) => {
-      o.leases = []
+    unknownWhen(`leases/${name}`, 'no lease was seen', (observed) => {
+      observed.leases = []
     }),
   ]),
   falseWhen(
@@ -639,16 +721,21 @@ export const spoilt: readonly Spoilt[] = [
     'one is not Ready',
     'w-1',
     /w-1: node is not Ready \(NetworkPluginNotReady\)/,
-    (o) => {
-      Object.assign(of(o.nodes, 3), { ready: false, reason: 'NetworkPluginNotReady' })
+    (observed) => {
+      Object.assign(itemAt(observed.nodes, 3), { ready: false, reason: 'NetworkPluginNotReady' })
     },
   ),
-  falseWhen('nodes/ready', 'Q5601', 'one is not registered', 'w-2', /w-2: is not registered/, (o) =>
-    o.nodes.pop(),
+  falseWhen(
+    'nodes/ready',
+    'Q5601',
+    'one is not registered',
+    'w-2',
+    /w-2: is not registered/,
+    (observed) => observed.nodes.pop(),
   ),
-  unknownWhen('nodes/ready', 'no API server answers', (o) => {
-    o.nodes = []
-    o.unseen = { nodes: 'connection refused' }
+  unknownWhen('nodes/ready', 'no API server responds', (observed) => {
+    observed.nodes = []
+    observed.unseen = { nodes: 'connection refused' }
   }),
   falseWhen(
     'nodes/zones',
@@ -656,12 +743,12 @@ export const spoilt: readonly Spoilt[] = [
     'a label is wrong',
     'cp-1',
     /cp-1: zone x instead of a/,
-    (o) => {
-      of(o.nodes, 0).zone = 'x'
+    (observed) => {
+      itemAt(observed.nodes, 0).zone = 'x'
     },
   ),
-  unknownWhen('nodes/zones', 'no API server answers', (o) => {
-    o.unseen = { nodes: 'connection refused' }
+  unknownWhen('nodes/zones', 'no API server responds', (observed) => {
+    observed.unseen = { nodes: 'connection refused' }
   }),
   falseWhen(
     'nodes/pod-subnets',
@@ -669,8 +756,8 @@ export const spoilt: readonly Spoilt[] = [
     'another subnet was allotted',
     'w-1',
     /w-1: pod subnet 10\.244\.0\.0\/24, routes lead to 10\.244\.31\.0\/24/,
-    (o) => {
-      of(o.nodes, 3).podCidr = '10.244.0.0/24'
+    (observed) => {
+      itemAt(observed.nodes, 3).podCidr = '10.244.0.0/24'
     },
   ),
   falseWhen(
@@ -679,8 +766,8 @@ export const spoilt: readonly Spoilt[] = [
     'a kubelet is older',
     'w-1',
     /w-1: kubelet runs v1\.35\.0 instead of v1\.36\.3/,
-    (o) => {
-      of(o.nodes, 3).kubeletVersion = 'v1.35.0'
+    (observed) => {
+      itemAt(observed.nodes, 3).kubeletVersion = 'v1.35.0'
     },
   ),
   falseWhen(
@@ -689,15 +776,17 @@ export const spoilt: readonly Spoilt[] = [
     'a kube-proxy is older',
     'w-2',
     /w-2: kube-proxy v1\.36\.3 is not ready/,
-    (o) => {
-      of(o.pods, o.pods.length - 1).images = ['registry.k8s.io/kube-proxy:v1.35.0']
+    (observed) => {
+      itemAt(observed.pods, observed.pods.length - 1).images = [
+        'registry.k8s.io/kube-proxy:v1.35.0',
+      ]
     },
   ),
-  unknownWhen('nodes/versions', 'the pods were not read', (o) => {
-    o.unseen = { pods: 'connection refused' }
+  unknownWhen('nodes/versions', 'the pods were not read', (observed) => {
+    observed.unseen = { pods: 'connection refused' }
   }),
-  unknownWhen('nodes/pod-subnets', 'no API server answers', (o) => {
-    o.unseen = { nodes: 'connection refused' }
+  unknownWhen('nodes/pod-subnets', 'no API server responds', (observed) => {
+    observed.unseen = { nodes: 'connection refused' }
   }),
   falseWhen(
     'dns/replicas',
@@ -705,8 +794,8 @@ export const spoilt: readonly Spoilt[] = [
     'a replica is not ready',
     'w-2',
     /1 of 2 ready; coredns-1: CrashLoopBackOff/,
-    (o) => {
-      Object.assign(of(o.pods, 1), { ready: false, reason: 'CrashLoopBackOff' })
+    (observed) => {
+      Object.assign(itemAt(observed.pods, 1), { ready: false, reason: 'CrashLoopBackOff' })
     },
   ),
   falseWhen(
@@ -715,17 +804,24 @@ export const spoilt: readonly Spoilt[] = [
     'all are on one machine',
     'w-1',
     /all replicas run on w-1/,
-    (o) => {
-      of(o.pods, 1).node = 'w-1'
+    (observed) => {
+      itemAt(observed.pods, 1).node = 'w-1'
     },
   ),
-  unknownWhen('dns/replicas', 'no pod was seen', (o) => {
-    o.pods = []
+  unknownWhen('dns/replicas', 'no pod was seen', (observed) => {
+    observed.pods = []
   }),
-  falseWhen('dns/replicas', 'Q5701', 'it is scaled to 0', undefined, /scaled to 0/, (o, live) => {
-    o.pods.splice(0, 2)
-    live.dnsScale = 0
-  }),
+  falseWhen(
+    'dns/replicas',
+    'Q5701',
+    'it is scaled to 0',
+    undefined,
+    /scaled to 0/,
+    (observed, live) => {
+      observed.pods.splice(0, 2)
+      live.dnsScale = 0
+    },
+  ),
   falseWhen(
     'nodes/services',
     'Q5605',
@@ -733,7 +829,7 @@ export const spoilt: readonly Spoilt[] = [
     'cp-2',
     /^cp-2: kube-proxy is not running$/,
     (_, live) => {
-      of(live.nodeServices, 1).proxy = 'is not running'
+      itemAt(live.nodeServices, 1).proxy = 'is not running'
     },
   ),
   falseWhen(
@@ -743,41 +839,41 @@ export const spoilt: readonly Spoilt[] = [
     'cp-1',
     /kubernetes is not reached \(timed out\), DNS does not/,
     (_, live) => {
-      Object.assign(of(live.nodeServices, 0), { service: 'timed out', dns: 'timed out' })
+      Object.assign(itemAt(live.nodeServices, 0), { service: 'timed out', dns: 'timed out' })
     },
   ),
   falseWhen(
     'nodes/cloud',
     'Q5620',
-    'a node has its first taint',
+    'a node still has the uninitialized taint',
     'w-1',
     /w-1: waits for the cloud controller/,
-    (o) => {
-      Object.assign(of(o.nodes, 3), {
+    (observed) => {
+      Object.assign(itemAt(observed.nodes, 3), {
         taints: ['node.cloudprovider.kubernetes.io/uninitialized'],
         providerId: undefined,
       })
     },
   ),
-  unknownWhen('nodes/cloud', 'no API server answers', (o) => {
-    o.unseen = { nodes: 'connection refused' }
+  unknownWhen('nodes/cloud', 'no API server responds', (observed) => {
+    observed.unseen = { nodes: 'connection refused' }
   }),
-  falseWhen('nodes/pressure', 'Q5606', 'a disk is full', 'w-1', /w-1: DiskPressure/, (o) =>
-    of(o.nodes, 3).pressure?.push('DiskPressure'),
+  falseWhen('nodes/pressure', 'Q5606', 'a disk is full', 'w-1', /w-1: DiskPressure/, (observed) =>
+    itemAt(observed.nodes, 3).pressure?.push('DiskPressure'),
   ),
-  unknownWhen('nodes/pressure', 'no API server answers', (o) => {
-    o.unseen = { nodes: 'connection refused' }
+  unknownWhen('nodes/pressure', 'no API server responds', (observed) => {
+    observed.unseen = { nodes: 'connection refused' }
   }),
   ...(
     [
       ['machines/startup', 'Q5954', 'boot'],
       ['machines/current', 'Q5955', 'stale'],
     ] as const
-  ).flatMap(([check, code, field]) => [
-    falseWhen(check, code, 'something is found', 'cp-1', /cp-1: this/, (_, live) =>
-      of(live.startup, 2)[field]?.push('this'),
+  ).flatMap(([checkId, code, field]) => [
+    falseWhen(checkId, code, 'there is a finding', 'cp-1', /cp-1: this/, (_, live) =>
+      itemAt(live.startup, 2)[field]?.push('this'),
     ),
-    unknownWhen(check, 'a machine is silent', (_, live) => live.startup?.pop()),
+    unknownWhen(checkId, 'a machine is unreachable', (_, live) => live.startup?.pop()),
   ]),
   ...(
     [
@@ -787,26 +883,31 @@ export const spoilt: readonly Spoilt[] = [
       ['cluster/objects', 'Q5223', 'deletedObjects'],
       ['cluster/controllers', 'Q5502', 'missingPermissions'],
     ] as const
-  ).flatMap(([check, code, field]) => [
-    falseWhen(check, code, 'much is found', undefined, /^a; b; c; and 1 more$/, (_, live) =>
-      live[field]?.push('a', 'b', 'c', 'd'),
+  ).flatMap(([checkId, code, field]) => [
+    falseWhen(
+      checkId,
+      code,
+      'there are many findings',
+      undefined,
+      /^a; b; c; and 1 more$/,
+      (_, live) => live[field]?.push('a', 'b', 'c', 'd'),
     ),
-    unknownWhen(check, 'the API was not queried', (_, live) => {
+    unknownWhen(checkId, 'the API was not queried', (_, live) => {
       delete live[field]
     }),
   ]),
-  unknownWhen('nodes/services', 'a node does not answer', (_, live) => live.nodeServices?.pop()),
+  unknownWhen('nodes/services', 'a node does not respond', (_, live) => live.nodeServices?.pop()),
   falseWhen('dns/budget', 'Q5702', 'there is none', undefined, /none of 1 budgets/, (_, live) => {
-    of(live.budgets, 0).matchLabels = { app: 'other' }
+    itemAt(live.budgets, 0).matchLabels = { app: 'other' }
   }),
   falseWhen(
     'dns/budget',
     'Q5702',
-    'one selects nothing in particular',
+    'a budget has an empty selector',
     undefined,
     /none of 1 budgets/,
     (_, live) => {
-      of(live.budgets, 0).matchLabels = {}
+      itemAt(live.budgets, 0).matchLabels = {}
     },
   ),
   unknownWhen('dns/budget', 'they were not read', (_, live) => {
@@ -818,15 +919,20 @@ export const spoilt: readonly Spoilt[] = [
     'a probe does not start',
     'w-2',
     /w-2: probe-1: ErrImageNeverPull/,
-    (o) => {
-      Object.assign(of(o.pods, 3), { ready: false, reason: 'ErrImageNeverPull' })
+    (observed) => {
+      Object.assign(itemAt(observed.pods, 3), { ready: false, reason: 'ErrImageNeverPull' })
     },
   ),
-  falseWhen('workload/ready', 'Q5801', 'a worker has none', 'w-2', /w-2: no probe pod yet/, (o) =>
-    o.pods.splice(3, 1),
+  falseWhen(
+    'workload/ready',
+    'Q5801',
+    'a worker has none',
+    'w-2',
+    /w-2: no probe pod yet/,
+    (observed) => observed.pods.splice(3, 1),
   ),
-  unknownWhen('workload/ready', 'no pod was seen', (o) => {
-    o.pods = []
+  unknownWhen('workload/ready', 'no pod was seen', (observed) => {
+    observed.pods = []
   }),
   ...(
     [
@@ -834,18 +940,18 @@ export const spoilt: readonly Spoilt[] = [
       ['pod', 'workload/pods', 'Q5803'],
       ['service', 'workload/service', 'Q5804'],
     ] as const
-  ).flatMap(([what, check, code]) => [
-    falseWhen(check, code, 'one does not', 'w-2', /w-2: .*: i\/o timeout/, (_, live) => {
+  ).flatMap(([targetKind, checkId, code]) => [
+    falseWhen(checkId, code, 'a probe times out', 'w-2', /w-2: .*: i\/o timeout/, (_, live) => {
       for (const probe of live.probes ?? []) {
-        if (probe.targetKind === what && probe.node === 'w-2') {
+        if (probe.targetKind === targetKind && probe.node === 'w-2') {
           Object.assign(probe, { ok: false, detail: 'i/o timeout' })
         }
       }
     }),
-    unknownWhen(check, 'one was not queried', (_, live) => {
+    unknownWhen(checkId, 'one was not queried', (_, live) => {
       live.probes = (live.probes ?? []).filter((probe) => probe.node !== 'w-2')
     }),
-    unknownWhen(check, 'none was asked', (_, live) => {
+    unknownWhen(checkId, 'none was queried', (_, live) => {
       delete live.probes
     }),
   ]),
@@ -855,8 +961,8 @@ export const spoilt: readonly Spoilt[] = [
     'a speaker does not start',
     'w-1',
     /w-1: speaker-0: ErrImageNeverPull/,
-    (o) => {
-      Object.assign(of(o.pods, 7), { ready: false, reason: 'ErrImageNeverPull' })
+    (observed) => {
+      Object.assign(itemAt(observed.pods, 7), { ready: false, reason: 'ErrImageNeverPull' })
     },
   ),
   falseWhen(
@@ -865,8 +971,8 @@ export const spoilt: readonly Spoilt[] = [
     'there is no controller',
     undefined,
     /no controller/,
-    (o) => {
-      o.pods.splice(6, 1)
+    (observed) => {
+      observed.pods.splice(6, 1)
     },
   ),
   falseWhen(
@@ -875,17 +981,17 @@ export const spoilt: readonly Spoilt[] = [
     'both web servers are on one machine',
     undefined,
     /web: 2 of 2 ready, on w-1/,
-    (o) => {
-      of(o.pods, 5).node = 'w-1'
+    (observed) => {
+      itemAt(observed.pods, 5).node = 'w-1'
     },
   ),
-  unknownWhen('load-balancer/running', 'no pod was seen', (o) => {
-    o.pods = []
+  unknownWhen('load-balancer/running', 'no pod was seen', (observed) => {
+    observed.pods = []
   }),
   falseWhen(
     'load-balancer/reached',
     'Q5812',
-    'nobody answers for the address',
+    'the address is unreachable',
     'w-1',
     /10\.99\.0\.200 \(announced by w-1\): no route/,
     (_, live) => {
@@ -908,11 +1014,15 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'endpoint/from-nodes',
     'Q5405',
-    'a node is turned away',
+    'the connections of a node are refused',
     'w-1',
     /w-1: 8 of 8 connections failed \(connection refused\)$/,
     (_, live) => {
-      Object.assign(of(live.entries, 3), { failed: 8, servers: [], error: 'connection refused' })
+      Object.assign(itemAt(live.entries, 3), {
+        failed: 8,
+        servers: [],
+        error: 'connection refused',
+      })
     },
   ),
   falseWhen(
@@ -920,15 +1030,15 @@ export const spoilt: readonly Spoilt[] = [
     'Q5405',
     'some connections fail',
     'cp-2',
-    /cp-2: 3 of 8 connections failed \(no answer\)/,
+    /cp-2: 3 of 8 connections failed \(no response\)/,
     (_, live) => {
-      Object.assign(of(live.entries, 1), { failed: 3, servers: ['cp-1', 'cp-3'] })
+      Object.assign(itemAt(live.entries, 1), { failed: 3, servers: ['cp-1', 'cp-3'] })
     },
   ),
   unknownWhen('endpoint/from-nodes', 'a node was not reachable', (_, live) => {
-    Object.assign(of(live.entries, 0), { tries: 0, servers: [], error: 'no route to host' })
+    Object.assign(itemAt(live.entries, 0), { tries: 0, servers: [], error: 'no route to host' })
   }),
-  unknownWhen('endpoint/from-nodes', 'none was asked', (_, live) => {
+  unknownWhen('endpoint/from-nodes', 'none was queried', (_, live) => {
     delete live.entries
   }),
   falseWhen(
@@ -967,15 +1077,15 @@ export const spoilt: readonly Spoilt[] = [
   falseWhen(
     'endpoint/all-servers',
     'Q5406',
-    'an unknown server answers',
+    'an unknown server responds',
     'cp-1',
     /an unknown server: gets connections/,
     (_, live) => {
-      of(live.entries, 0).servers.push('an unknown server')
+      itemAt(live.entries, 0).servers.push('an unknown server')
     },
   ),
-  unknownWhen('endpoint/all-servers', 'a node was led nowhere', (_, live) => {
-    of(live.entries, 4).failed = 8
+  unknownWhen('endpoint/all-servers', 'a node reached no API server', (_, live) => {
+    itemAt(live.entries, 4).failed = 8
   }),
   falseWhen(
     'backup/recent',
@@ -984,7 +1094,7 @@ export const spoilt: readonly Spoilt[] = [
     'cp-1',
     /does not exist/,
     (_, live) => {
-      of(live.backups, 0).outcome = 'the directory /mnt/backups does not exist'
+      itemAt(live.backups, 0).outcome = 'the folder /mnt/backups does not exist'
     },
   ),
   unknownWhen('backup/recent', 'no control plane responds', (_, live) => {

@@ -12,18 +12,18 @@ import { clusterObjects } from '../../../src/render/addons.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { healthyLive, healthyObserved } from './healthy.js'
 
-const id = (hex: string): string => BigInt(`0x${hex}`).toString()
+const toDecimalId = (hex: string): string => BigInt(`0x${hex}`).toString()
 
 /**
  * Simulates a cluster on loopback with real TLS and HTTP. The responses come from `observed` and
  * `live`, which a test can change at any time. `down` contains addresses and machine names that
- * reject connections, `silent` those that accept them without responding.
+ * reject connections, `unresponsive` those that accept them without responding.
  */
 export class World {
   observed: Observed
   live: Live
   readonly down = new Set<string>()
-  readonly silent = new Set<string>()
+  readonly unresponsive = new Set<string>()
   readonly asked: string[] = []
   readonly #hosts = new Map<number, string>()
   readonly #sockets = new Set<Socket>()
@@ -57,9 +57,9 @@ export class World {
         request.on('data', (part: Buffer) => parts.push(part))
         request.on('end', () => {
           const host = world.#hosts.get(request.socket.remotePort ?? 0) ?? ''
-          if (world.silent.has(host)) return
+          if (world.unresponsive.has(host)) return
 
-          const [status, body] = world.#answer(
+          const [status, body] = world.#respond(
             host,
             request.url ?? '/',
             Buffer.concat(parts).toString(),
@@ -88,7 +88,7 @@ export class World {
     for (const socket of this.#sockets) socket.destroy()
   }
 
-  /** Closes open connections, like a process that ends. */
+  /** Closes open connections, like a process that exits. */
   takeDown(...names: string[]): void {
     for (const name of names) this.down.add(name)
     for (const socket of this.#sockets) {
@@ -111,7 +111,7 @@ export class World {
           }
 
           if (port === 80) {
-            return resolve(saying(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
+            return resolve(createReplyStream(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
           }
 
           const socket = connect(this.#port, '127.0.0.1')
@@ -141,13 +141,13 @@ export class World {
           return { exit: 0, stdout: this.#certificateFiles, stderr: '', ms: 1 }
         }
         if (script.includes('# guest/observe/startup.sh')) {
-          return { exit: 0, stdout: startupText, stderr: '', ms: 1 }
+          return { exit: 0, stdout: startupOutput, stderr: '', ms: 1 }
         }
         if (isServices) {
-          const seen = this.live.nodeServices?.find(({ node }) => node === name)
+          const services = this.live.nodeServices?.find(({ node }) => node === name)
           return {
             exit: 0,
-            stdout: `proxy ${seen?.proxy}\nservice ${seen?.service}\ndns ${seen?.dns}\n`,
+            stdout: `proxy ${services?.proxy}\nservice ${services?.service}\ndns ${services?.dns}\n`,
             stderr: '',
             ms: 1,
           }
@@ -155,26 +155,27 @@ export class World {
 
         const stdout = isBalancer
           ? this.#balancer(name)
-          : machineText(facts()?.clockSkewMs ?? 0, facts()?.diskFreeBytes ?? 0)
+          : renderMachineOutput(facts()?.clockSkewMs ?? 0, facts()?.diskFreeBytes ?? 0)
         return { exit: 0, stdout, stderr: '', ms: 1 }
       },
     } as unknown as Machine
   }
 
   #balancer(name: string): string {
-    const one = this.observed.balancers.find((b) => b.machine === name)
-    const rows = (one?.backends ?? []).map(
-      (b) => `${b.backend},${b.server},${b.status},2,${b.checkStatus},`,
+    const balancer = this.observed.balancers.find((candidate) => candidate.machine === name)
+    const rows = (balancer?.backends ?? []).map(
+      (backend) =>
+        `${backend.backend},${backend.server},${backend.status},2,${backend.checkStatus},`,
     )
     const ip = this.observed.virtualIpHolders.includes(name)
       ? [{ family: 'inet', local: this.cluster.endpoint.address, prefixlen: 24 }]
       : []
 
     return [
-      `unit ${one?.running ? 'active' : 'inactive'}`,
-      `keepalived ${one?.standby === 'ready' ? 'active' : 'failed'}`,
+      `unit ${balancer?.running ? 'active' : 'inactive'}`,
+      `keepalived ${balancer?.standby === 'ready' ? 'active' : 'failed'}`,
       `ip ${JSON.stringify([{ ifname: 'host0', addr_info: ip }])}`,
-      `config ${one?.configSum}  -`,
+      `config ${balancer?.configSum}  -`,
       'stat',
       '# pxname,svname,status,type,check_status,',
       ...rows,
@@ -182,7 +183,7 @@ export class World {
     ].join('\n')
   }
 
-  #answer(host: string, url: string, body: string): [number, unknown] {
+  #respond(host: string, url: string, body: string): [number, unknown] {
     const { pathname, searchParams } = new URL(url, 'https://x')
     this.asked.push(`${host} ${pathname}`)
     if (pathname.startsWith('/v3/')) return this.#etcd(host, pathname, body)
@@ -240,12 +241,17 @@ export class World {
   #objects(path: string): unknown[] | undefined {
     const { nodes, pods, leases } = this.observed
     if (path === '/api/v1/nodes') {
-      return nodes.map((n) => ({
-        metadata: { name: n.name, labels: n.zone ? { 'topology.kubernetes.io/zone': n.zone } : {} },
-        spec: { podCIDR: n.podCidr },
+      return nodes.map((node) => ({
+        metadata: {
+          name: node.name,
+          labels: node.zone ? { 'topology.kubernetes.io/zone': node.zone } : {},
+        },
+        spec: { podCIDR: node.podCidr },
         status: {
-          conditions: [{ type: 'Ready', status: n.ready ? 'True' : 'False', reason: n.reason }],
-          nodeInfo: { kubeletVersion: n.kubeletVersion },
+          conditions: [
+            { type: 'Ready', status: node.ready ? 'True' : 'False', reason: node.reason },
+          ],
+          nodeInfo: { kubeletVersion: node.kubeletVersion },
         },
       }))
     }
@@ -268,12 +274,12 @@ export class World {
     }
 
     if (path.endsWith('/leases')) {
-      return leases.map((l) => ({
-        metadata: { name: l.name },
+      return leases.map((lease) => ({
+        metadata: { name: lease.name },
         spec: {
-          holderIdentity: l.holder,
-          leaseDurationSeconds: l.durationMs / 1000,
-          renewTime: new Date(Date.now() - l.renewAgeMs).toISOString(),
+          holderIdentity: lease.holder,
+          leaseDurationSeconds: lease.durationMs / 1000,
+          renewTime: new Date(Date.now() - lease.renewAgeMs).toISOString(),
         },
       }))
     }
@@ -283,9 +289,9 @@ export class World {
       return [{ endpoints: [{ addresses: this.live.apiAddresses ?? [] }] }]
     }
     if (path.endsWith('/poddisruptionbudgets')) {
-      return (this.live.budgets ?? []).map((b) => ({
-        metadata: { name: b.name },
-        spec: { selector: { matchLabels: b.matchLabels } },
+      return (this.live.budgets ?? []).map((budget) => ({
+        metadata: { name: budget.name },
+        spec: { selector: { matchLabels: budget.matchLabels } },
       }))
     }
 
@@ -308,13 +314,13 @@ export class World {
   #dial(pod: string, query: URLSearchParams): [number, unknown] {
     const node = this.observed.pods.find((candidate) => candidate.name === pod)?.node
     const host = query.get('host') ?? ''
-    const what =
+    const targetKind =
       host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
-    const desired = this.live.probes?.find(
-      (probe) => probe.node === node && probe.targetKind === what,
+    const probeResult = this.live.probes?.find(
+      (probe) => probe.node === node && probe.targetKind === targetKind,
     )
-    if (!desired?.ok) return [200, { errors: [desired?.detail ?? 'i/o timeout'] }]
-    if (what === 'name') {
+    if (!probeResult?.ok) return [200, { errors: [probeResult?.detail ?? 'i/o timeout'] }]
+    if (targetKind === 'name') {
       return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]
     }
 
@@ -322,7 +328,7 @@ export class World {
       200,
       {
         responses: [
-          what === 'pod'
+          targetKind === 'pod'
             ? this.observed.pods.find((candidate) => candidate.ip === host)?.name
             : pod,
         ],
@@ -332,30 +338,32 @@ export class World {
 
   #etcd(host: string, path: string, body: string): [number, unknown] {
     const machine = etcdMachines(this.cluster).find((candidate) => candidate.address === host)?.name
-    const one = this.observed.etcd.find((e) => e.machine === machine)
-    if (!one) return [503, { code: 14, message: 'etcdserver: not here' }]
+    const facts = this.observed.etcd.find((member) => member.machine === machine)
+    if (!facts) return [503, { code: 14, message: 'etcdserver: not here' }]
 
     const header = {
       cluster_id: '193',
-      member_id: id(one.memberId ?? '0'),
-      revision: String(one.revision),
+      member_id: toDecimalId(facts.memberId ?? '0'),
+      revision: String(facts.revision),
     }
 
     if (path.endsWith('/status')) {
-      const { leaderId, raftTerm, raftIndex, dbSizeBytes, dbSizeInUseBytes, dbQuotaBytes } = one
+      const { leaderId, raftTerm, raftIndex, dbSizeBytes, dbSizeInUseBytes, dbQuotaBytes } = facts
       return [
         200,
         {
           header,
-          version: one.version,
-          ...(leaderId ? { leader: id(leaderId) } : {}),
+          version: facts.version,
+          ...(leaderId ? { leader: toDecimalId(leaderId) } : {}),
           raftTerm: String(raftTerm),
           raftIndex: String(raftIndex),
           dbSize: String(dbSizeBytes),
           dbSizeInUse: String(dbSizeInUseBytes),
           dbSizeQuota: String(dbQuotaBytes),
-          isLearner: one.isLearner,
-          errors: (one.alarms ?? []).map((a) => `memberID:${id(a.memberId)} alarm:${a.alarm} `),
+          isLearner: facts.isLearner,
+          errors: (facts.alarms ?? []).map(
+            (alarm) => `memberID:${toDecimalId(alarm.memberId)} alarm:${alarm.alarm} `,
+          ),
         },
       ]
     }
@@ -365,8 +373,8 @@ export class World {
         200,
         {
           header,
-          members: one.members?.map((member) => ({
-            ID: id(member.id),
+          members: facts.members?.map((member) => ({
+            ID: toDecimalId(member.id),
             name: member.name,
             peerURLs: member.peerUrls,
             clientURLs: member.clientUrls,
@@ -382,8 +390,8 @@ export class World {
         200,
         {
           header,
-          hash: Number.parseInt(one.hash ?? '0', 16),
-          compact_revision: String(one.compactRevision),
+          hash: Number.parseInt(facts.hash ?? '0', 16),
+          compact_revision: String(facts.compactRevision),
           hash_revision: String(revision),
         },
       ]
@@ -392,15 +400,15 @@ export class World {
     return [404, { code: 12, message: path }]
   }
 
-  /** Stops everything. */
-  darken(): void {
+  /** Rejects new connections to all control planes and to the API endpoint. */
+  takeDownControlPlane(): void {
     for (const machine of controlPlanes(this.cluster)) this.down.add(machine.address)
     this.down.add(this.cluster.endpoint.address)
   }
 }
 
 /** A server that sends one text to every client and closes the connection. */
-const saying = (text: string): Duplex =>
+const createReplyStream = (text: string): Duplex =>
   new Duplex({
     read: () => {},
     write(_chunk, _encoding, done) {
@@ -412,7 +420,7 @@ const saying = (text: string): Duplex =>
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
-const startupText = `${['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
+const startupOutput = `${['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
   .map((name) => {
     const manifest = JSON.stringify({
       spec: { containers: [{ image: name, command: [name, `--name=${name}`] }] },
@@ -421,7 +429,7 @@ const startupText = `${['etcd', 'kube-apiserver', 'kube-controller-manager', 'ku
   })
   .join('')}end\n`
 
-const machineText = (skewMs: number, diskFreeBytes: number): string => {
+const renderMachineOutput = (skewMs: number, diskFreeBytes: number): string => {
   const clock = `clock ${(BigInt(Date.now() + skewMs) * 1_000_000n).toString()}`
   return [
     clock,

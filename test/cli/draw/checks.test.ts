@@ -10,7 +10,7 @@ import { healthyLive, healthyObserved } from '../../check/support/healthy.js'
 import { demo } from '../../demo.js'
 
 /** The report about a lab after a failure. */
-const report = (fail: (observed: Observed, live: Live) => void): string[] => {
+const renderReport = (fail: (observed: Observed, live: Live) => void): string[] => {
   const [observed, live] = [healthyObserved(demo), healthyLive(demo)]
   fail(observed, live)
   Object.assign(hintContext, { place: 'lab', file: undefined })
@@ -25,18 +25,18 @@ const report = (fail: (observed: Observed, live: Live) => void): string[] => {
 
 /** Stops etcd on a machine, and with it the API server. */
 const stopEtcd = (name: string, { etcd, apiServers, balancers }: Observed, live: Live): void => {
-  const index = etcd.findIndex((one) => one.machine === name)
+  const index = etcd.findIndex((member) => member.machine === name)
   etcd[index] = { machine: name, endpoint: '', reachable: false, error: 'connection refused' }
   apiServers[index] = { machine: name, endpoint: '', ready: false, failed: ['connection refused'] }
-  for (const one of balancers.flatMap(({ backends }) => backends)) {
-    if (one.server === name) one.status = 'DOWN'
+  for (const backend of balancers.flatMap(({ backends }) => backends)) {
+    if (backend.server === name) backend.status = 'DOWN'
   }
   live.certificates = live.certificates?.filter((certificate) => certificate.machine !== name) ?? []
 }
 
 describe('the failed checks', () => {
   it('start with the machine that is the cause, and only count what follows from it', () => {
-    expect(report((observed, live) => stopEtcd('cp-2', observed, live))).toEqual([
+    expect(renderReport((observed, live) => stopEtcd('cp-2', observed, live))).toEqual([
       '✗ cp-2: etcd is not running (connection refused). The cluster works, but the next failure stops it.  Q5110',
       '    next: quorate up',
       '    also failed: control-plane/ready, balancer/backends; 9 checks could not run',
@@ -45,7 +45,7 @@ describe('the failed checks', () => {
   })
 
   it('name the lost majority of etcd as the cause on all control planes', () => {
-    const lines = report((observed, live) => {
+    const lines = renderReport((observed, live) => {
       for (const name of ['cp-1', 'cp-2']) stopEtcd(name, observed, live)
       Object.assign(observed.apiServers[2] ?? {}, {
         ready: false,
@@ -69,7 +69,7 @@ describe('the failed checks', () => {
   })
 
   it('on several machines are all reported', () => {
-    const lines = report((observed, live) => {
+    const lines = renderReport((observed, live) => {
       stopEtcd('cp-2', observed, live)
       Object.assign(observed.apiServers[0] ?? {}, {
         ready: false,
@@ -79,7 +79,7 @@ describe('the failed checks', () => {
     })
 
     expect(lines.filter((line) => line.startsWith('✗'))).toEqual([
-      '✗ w-1: does not answer over SSH (no route to host)  Q5951',
+      '✗ w-1: does not respond over SSH (no route to host)  Q5951',
       expect.stringContaining('cp-2: etcd is not running'),
       '✗ cp-1: API server is not ready (starting); cp-2: API server is not running (connection refused)  Q5201',
     ])

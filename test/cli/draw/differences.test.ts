@@ -5,17 +5,17 @@ import { problem } from '../../../src/model/problem.js'
 
 const style = { palette: createPalette(false), glyphs: { good: 'ok', bad: 'x' } }
 
-const step = (machine, more) => ({
+const step = (machine, overrides) => ({
   id: `s/${machine}`,
   stage: 's',
   title: 't',
   machine,
   risk: 'none',
   state: 'todo',
-  ...more,
+  ...overrides,
 })
 
-const drawn = (...steps) =>
+const render = (...steps) =>
   renderPlan({ cluster: 'c', stages: [], steps, batches: [] }, style).join('\n')
 
 const update = (...lines) => ({
@@ -24,7 +24,7 @@ const update = (...lines) => ({
 
 describe('the text of a plan', () => {
   it('has the same change of several machines once', () => {
-    const text = drawn(
+    const text = render(
       step('w-1', update(' w-1', '-a', '+b')),
       step('w-2', update(' w-2', '-a', '+b')),
       step('w-3', update('+c')),
@@ -42,7 +42,7 @@ describe('the text of a plan', () => {
       lines: [],
     }))
 
-    const text = drawn(
+    const text = render(
       step('new', { differences: created }),
       ...Array.from({ length: 100 }, (_, i) => step(`w-${i}`, update(`+${i}`))),
     )
@@ -70,7 +70,7 @@ describe('the text of a plan', () => {
       },
     ]
 
-    const text = drawn(step(undefined, { state: 'done', edits }), step(undefined, { losses }))
+    const text = render(step(undefined, { state: 'done', edits }), step(undefined, { losses }))
     expect(text).toContain(
       'coredns  [kept]\n      + replicas: 5\n      In the cluster file, this is spec.dns.replicas.',
     )

@@ -36,6 +36,7 @@ describe('drawTopology', () => {
   it('uses different shapes for different states, not only colours', () => {
     const marks = buildMarks(demo, sampleObserved(['cp-1', 'w-2']))
     const text = drawTopology(demo, marks, style()).join('\n')
+
     expect(text).toContain('✗ cp-1')
     expect(text).toContain('unreachable')
     expect(text).toContain('◐ lb-1')
@@ -54,7 +55,7 @@ describe('drawTopology', () => {
       ['balancer', 'control-plane', 'etcd', 'worker'],
     ]
 
-    const cluster = fc
+    const arbitraryCluster = fc
       .array(
         fc.record({
           zone: fc.option(fc.constantFrom('a', 'b', 'c', 'd'), { nil: undefined }),
@@ -78,20 +79,20 @@ describe('drawTopology', () => {
       )
 
     fc.assert(
-      fc.property(cluster, fc.integer({ min: 40, max: 160 }), (one, columns) => {
-        const lines = drawTopology(one, buildPlainMarks(one), style(columns))
+      fc.property(arbitraryCluster, fc.integer({ min: 40, max: 160 }), (cluster, columns) => {
+        const lines = drawTopology(cluster, buildPlainMarks(cluster), style(columns))
         for (const line of lines) expect(displayWidth(line)).toBeLessThanOrEqual(columns)
 
         const text = lines.join('\n')
-        const drawn = one.machines.filter((machine) =>
+        const drawnCount = cluster.machines.filter((machine) =>
           new RegExp(`${machine.name}\\b`).test(text),
         ).length
-        const counted = [...text.matchAll(/and (\d+) more/g)].reduce(
+        const omittedCount = [...text.matchAll(/and (\d+) more/g)].reduce(
           (sum, match) => sum + Number(match[1]),
           0,
         )
 
-        expect(drawn + counted).toBe(one.machines.length)
+        expect(drawnCount + omittedCount).toBe(cluster.machines.length)
         expect(text.split('╭─').length).toBeGreaterThan(1)
         expect((text.match(/╰─/g) ?? []).length).toBeGreaterThanOrEqual(1)
       }),
@@ -108,9 +109,9 @@ describe('drawTopology', () => {
   })
 })
 
-describe('marksOf', () => {
+describe('buildMarks', () => {
   it('never marks an unobserved machine as good', () => {
-    const blind = {
+    const emptyObservation = {
       ...sampleObserved(),
       machines: [],
       etcd: [],
@@ -120,7 +121,7 @@ describe('marksOf', () => {
       nodes: [],
     }
 
-    const marks = buildMarks(demo, blind)
+    const marks = buildMarks(demo, emptyObservation)
     for (const machine of demo.machines) {
       expect(marks.machines.get(machine.name)?.level).toBe('unknown')
     }

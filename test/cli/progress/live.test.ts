@@ -12,7 +12,7 @@ import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
 import { recorder, screenOf } from '../terminal.js'
 
-const look = { glyphs: selectGlyphs({}), palette: createPalette(false) }
+const style = { glyphs: selectGlyphs({}), palette: createPalette(false) }
 const startMs = Date.parse('2026-01-02T03:04:05Z')
 
 const event = (body: EventBody, afterMs = 0): Event => ({
@@ -23,9 +23,10 @@ const event = (body: EventBody, afterMs = 0): Event => ({
   ...body,
 })
 
-const machinesNamed = (count: number) => Array.from({ length: count }, (_, i) => `m-${i + 1}`)
+const generateMachineNames = (count: number) =>
+  Array.from({ length: count }, (_, i) => `m-${i + 1}`)
 
-const begun = (machines: string[]): Event =>
+const runStartedEvent = (machines: string[]): Event =>
   event({ type: 'run.started', verb: 'up', cluster: 'demo', place: 'lab', machines })
 
 describe('drawFrame', () => {
@@ -35,7 +36,7 @@ describe('drawFrame', () => {
         type: fc.constant('step.started' as const),
         step: fc.string(),
         title: fc.string(),
-        machine: fc.constantFrom(...machinesNamed(50)),
+        machine: fc.constantFrom(...generateMachineNames(50)),
       }),
       fc.record({
         type: fc.constant('step.done' as const),
@@ -43,7 +44,7 @@ describe('drawFrame', () => {
         title: fc.string(),
         ms: fc.nat(),
         changed: fc.boolean(),
-        machine: fc.constantFrom(...machinesNamed(50)),
+        machine: fc.constantFrom(...generateMachineNames(50)),
       }),
       fc.record({
         type: fc.constant('step.progress' as const),
@@ -67,10 +68,11 @@ describe('drawFrame', () => {
         fc.integer({ min: 4, max: 60 }),
         (bodies, columns, rows) => {
           const state = createRunState('up', startMs)
-          updateRunState(state, begun(machinesNamed(50)))
-          for (const [i, one] of bodies.entries()) updateRunState(state, event(one, i * 500))
+          updateRunState(state, runStartedEvent(generateMachineNames(50)))
+          for (const [i, eventBody] of bodies.entries())
+            updateRunState(state, event(eventBody, i * 500))
 
-          const frame = drawFrame(state, { columns, rows }, 0, look)
+          const frame = drawFrame(state, { columns, rows }, 0, style)
           expect(frame.length).toBeLessThan(rows)
           for (const line of frame) expect(displayWidth(line)).toBeLessThan(columns)
         },
@@ -80,13 +82,13 @@ describe('drawFrame', () => {
 
   it('shows active machines and counts the others if there are too many', () => {
     const state = createRunState('up', startMs)
-    updateRunState(state, begun(machinesNamed(100)))
+    updateRunState(state, runStartedEvent(generateMachineNames(100)))
     updateRunState(
       state,
       event({ type: 'step.started', step: 's', title: 'kubelet runs', machine: 'm-99' }),
     )
 
-    const text = drawFrame(state, { columns: 80, rows: 12 }, 0, look).join('\n')
+    const text = drawFrame(state, { columns: 80, rows: 12 }, 0, style).join('\n')
     expect(text).toContain('m-99  ▸ kubelet runs')
     expect(text).toMatch(/and \d+ more: 0 working, 0 idle, \d+ waiting/)
   })
@@ -104,13 +106,13 @@ describe('drawFrame', () => {
       )
     }
 
-    expect(drawFrame(state, { columns: 100, rows: 20 }, 0, look).join('\n')).toContain(
+    expect(drawFrame(state, { columns: 100, rows: 20 }, 0, style).join('\n')).toContain(
       'this computer  ▸ Build Kubernetes  1,000 of 3,000 packages  33 %  about 2 min left',
     )
   })
 })
 
-describe('remainingMs', () => {
+describe('estimateRemainingMs', () => {
   it('uses the recent speed, and returns nothing without one', () => {
     const amount = {
       done: 50,
@@ -127,7 +129,7 @@ describe('remainingMs', () => {
   })
 })
 
-describe('liveProgress', () => {
+describe('startLiveProgress', () => {
   beforeEach(() => {
     vi.useFakeTimers({ now: startMs })
   })
@@ -137,17 +139,17 @@ describe('liveProgress', () => {
 
   it('redraws in place, keeps permanent lines, and removes itself at the end', () => {
     const err = recorder({ isTTY: true, columns: 60, rows: 12 })
-    const view = startLiveProgress('up', err, look, Date.now)
-    view.take(begun(['cp-1', 'w-1']))
+    const view = startLiveProgress('up', err, style, Date.now)
+    view.take(runStartedEvent(['cp-1', 'w-1']))
     view.take(event({ type: 'steps.planned', steps: 10 }))
     view.take(event({ type: 'stage.started', stage: 's', title: 'Machines' }))
     view.take(event({ type: 'step.started', step: 'a', title: 'kubelet runs', machine: 'cp-1' }))
     vi.advanceTimersByTime(2000)
 
-    const during = screenOf(err.text(), 60, 12).screen
-    expect(during[0]).toMatch(/^\S up demo \(lab\) {2}Machines +2\.0 s$/)
-    expect(during[3]).toMatch(/^ {2}cp-1 {2}▸ kubelet runs +2\.0 s$/)
-    expect(during.filter((line) => line.includes('up demo'))).toHaveLength(1)
+    const runningScreen = screenOf(err.text(), 60, 12).screen
+    expect(runningScreen[0]).toMatch(/^\S up demo \(lab\) {2}Machines +2\.0 s$/)
+    expect(runningScreen[3]).toMatch(/^ {2}cp-1 {2}▸ kubelet runs +2\.0 s$/)
+    expect(runningScreen.filter((line) => line.includes('up demo'))).toHaveLength(1)
 
     view.take(
       event(
@@ -167,16 +169,16 @@ describe('liveProgress', () => {
     vi.advanceTimersByTime(1000)
     view.close()
 
-    const after = screenOf(err.text(), 60, 12)
-    expect(after.screen.filter(Boolean)).toEqual(['● Machines  2.0 s'])
-    expect(after.history).toEqual([])
+    const finalTerminal = screenOf(err.text(), 60, 12)
+    expect(finalTerminal.screen.filter(Boolean)).toEqual(['● Machines  2.0 s'])
+    expect(finalTerminal.history).toEqual([])
     expect(err.text().endsWith('\x1b[?25h')).toBe(true)
   })
 
   it('works in a terminal whose size is unknown, which reports 0', () => {
     const err = recorder({ isTTY: true, columns: 0, rows: 0 })
-    const view = startLiveProgress('up', err, look, Date.now)
-    view.take(begun(['cp-1']))
+    const view = startLiveProgress('up', err, style, Date.now)
+    view.take(runStartedEvent(['cp-1']))
     view.take(event({ type: 'stage.started', stage: 's', title: 'Machines' }))
     vi.advanceTimersByTime(1000)
     view.take(event({ type: 'stage.done', stage: 's', ms: 1000 }, 1000))
@@ -187,7 +189,7 @@ describe('liveProgress', () => {
 
   it('reports an awaited check once, not after each attempt', () => {
     const err = recorder({ isTTY: true, columns: 100, rows: 12 })
-    const view = startLiveProgress('up', err, look, Date.now)
+    const view = startLiveProgress('up', err, style, Date.now)
     const result = { id: 'a/b', claim: 'it holds', verdict: 'False' as const, evidence: 'no' }
     for (let i = 0; i < 5; i++) {
       view.take(event({ type: 'check.changed', result }, i * 100))
@@ -202,8 +204,8 @@ describe('liveProgress', () => {
 
   it('does not write if only the spinner and the clock change', () => {
     const err = recorder({ isTTY: true, columns: 80, rows: 24 })
-    const view = startLiveProgress('up', err, look, Date.now)
-    view.take(begun(machinesNamed(7)))
+    const view = startLiveProgress('up', err, style, Date.now)
+    view.take(runStartedEvent(generateMachineNames(7)))
     vi.advanceTimersByTime(10_000)
     view.close()
 

@@ -7,8 +7,8 @@ import { recorder } from '../terminal.js'
 
 const startMs = Date.parse('2026-01-02T03:04:05Z')
 
-describe('plainProgress', () => {
-  it('says once a minute what a silent step waits for', () => {
+describe('startPlainProgress', () => {
+  it('says once a minute what a step without new events waits for', () => {
     vi.useFakeTimers({ now: startMs })
     onTestFinished(() => vi.useRealTimers())
 
@@ -34,6 +34,7 @@ describe('plainProgress', () => {
     vi.advanceTimersByTime(150_000)
     view.close()
     vi.advanceTimersByTime(150_000)
+
     expect(err.text().match(/w-1: not done after .*: has rebooted \(until 03:19\)/g)).toHaveLength(
       2,
     )
@@ -50,7 +51,7 @@ describe('plainProgress', () => {
 
     let seq = 0
 
-    const take = (afterMs: number, body: EventBody) =>
+    const emit = (afterMs: number, body: EventBody) =>
       view.take({
         v: 1,
         run: 'r',
@@ -59,7 +60,7 @@ describe('plainProgress', () => {
         ...body,
       })
 
-    take(0, {
+    emit(0, {
       type: 'run.started',
       verb: 'up',
       cluster: 'demo',
@@ -67,12 +68,12 @@ describe('plainProgress', () => {
       machines: ['a', 'b'],
     })
 
-    take(0, { type: 'steps.planned', steps: 3 })
-    take(0, { type: 'stage.started', stage: 's', title: 'Machines' })
-    take(100, { type: 'step.started', step: 'x', title: 'kubelet runs', machine: 'a' })
+    emit(0, { type: 'steps.planned', steps: 3 })
+    emit(0, { type: 'stage.started', stage: 's', title: 'Machines' })
+    emit(100, { type: 'step.started', step: 'x', title: 'kubelet runs', machine: 'a' })
 
     for (let i = 1; i <= 20; i++) {
-      take(100 + i * 1000, {
+      emit(100 + i * 1000, {
         type: 'step.progress',
         step: 'x',
         machine: 'a',
@@ -82,7 +83,7 @@ describe('plainProgress', () => {
       })
     }
 
-    take(21_000, {
+    emit(21_000, {
       type: 'step.done',
       step: 'x',
       title: 'kubelet runs',
@@ -91,7 +92,7 @@ describe('plainProgress', () => {
       changed: true,
     })
 
-    take(21_000, {
+    emit(21_000, {
       type: 'step.done',
       step: 'y',
       title: 'found done',
@@ -100,7 +101,7 @@ describe('plainProgress', () => {
       changed: false,
     })
 
-    take(21_500, {
+    emit(21_500, {
       type: 'step.failed',
       step: 'z',
       title: 'etcd runs',
@@ -111,7 +112,7 @@ describe('plainProgress', () => {
     })
 
     for (let i = 1; i <= 20; i++) {
-      take(21_500 + i, {
+      emit(21_500 + i, {
         type: 'step.progress',
         step: 'v',
         machine: 'b',
@@ -121,7 +122,7 @@ describe('plainProgress', () => {
       })
     }
 
-    take(22_000, { type: 'stage.done', stage: 's', ms: 22_000 })
+    emit(22_000, { type: 'stage.done', stage: 's', ms: 22_000 })
     view.close()
 
     const lines = err.text().trimEnd().split('\n')
