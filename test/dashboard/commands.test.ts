@@ -14,7 +14,7 @@ beforeEach(() => void vi.stubEnv('QUORATE_STATE', scratch()))
 afterEach(() => void vi.unstubAllEnvs())
 
 /** Starts a command with a watcher that has no cluster behind it. */
-const start = (argv: string[], env: Record<string, string> = {}) => {
+const startCommand = (argv: string[], env: Record<string, string> = {}) => {
   const [out, err] = [recorder(), recorder()]
   const stop = new AbortController()
   const watcher = { drift: undefined as boolean | undefined, closed: false }
@@ -52,12 +52,13 @@ const start = (argv: string[], env: Record<string, string> = {}) => {
   return { url, err: err.text, status, end, watcher }
 }
 
-const serving = { exporter: ['exporter', '--listen', '0'], dashboard: ['dashboard', '--no-open'] }
+const serveArgs = { exporter: ['exporter', '--listen', '0'], dashboard: ['dashboard', '--no-open'] }
 
 describe.each(['exporter', 'dashboard'] as const)('quorate %s', (command) => {
-  it('prints its address and the troubles of the watcher, and closes everything at Ctrl-C', async () => {
-    const { url, err, end, watcher } = start(serving[command])
+  it('prints its address and the warnings of the watcher, and closes everything at Ctrl-C', async () => {
+    const { url, err, end, watcher } = startCommand(serveArgs[command])
     const address = await url()
+
     expect(address).toMatch(/^http:\/\/127\.0\.0\.1:/)
     expect((await query(address)).status).toBe(200)
     expect(err()).toContain('warning: the file has an error')
@@ -68,16 +69,17 @@ describe.each(['exporter', 'dashboard'] as const)('quorate %s', (command) => {
   })
 
   it('names a port that is in use', async () => {
-    const { port } = new URL(await start(serving[command]).url())
+    const { port } = new URL(await startCommand(serveArgs[command]).url())
     const flag = command === 'exporter' ? '--listen' : '--port'
-    const { status, err, watcher } = start([command, flag, port])
+    const { status, err, watcher } = startCommand([command, flag, port])
+
     expect(await status).toBe(1)
     expect(err()).toMatch(new RegExp(`Q7640.*127.0.0.1:${port}.*${flag}`, 's'))
     expect(watcher.closed).toBe(true)
   })
 
   it('names an unknown cluster', async () => {
-    expect(await cli([...serving[command], 'nowhere'])).toMatchObject({
+    expect(await cli([...serveArgs[command], 'nowhere'])).toMatchObject({
       out: '',
       err: expect.stringMatching(/Q\d{4}.*nowhere/s),
     })
@@ -90,46 +92,50 @@ it.each([
   ['exporter', '--listen', 'http://127.0.0.1:8407'],
   ['dashboard', '--port', '70000'],
 ])('%s %s %s is refused before anything starts', async (...argv) => {
-  const { status, err, watcher } = start(argv)
+  const { status, err, watcher } = startCommand(argv)
+
   expect([await status, watcher.drift]).toEqual([2, undefined])
   expect(err()).toContain(`${argv[1]} cannot be`)
 })
 
 it('--no-drift reaches the watcher', async () => {
-  const { url, watcher } = start([...serving.exporter, '--no-drift'])
+  const { url, watcher } = startCommand([...serveArgs.exporter, '--no-drift'])
   await url()
+
   expect(watcher.drift).toBe(false)
 })
 
 describe('the browser', () => {
   it('gets an address that leads to the page, without the secret', async () => {
     const directory = scratch()
-    const given = join(directory, 'given')
+    const urlFile = join(directory, 'given')
     writeFileSync(
       join(directory, 'browser'),
-      `printf %s "$1" >${given}.new && mv ${given}.new ${given}`,
+      `printf %s "$1" >${urlFile}.new && mv ${urlFile}.new ${urlFile}`,
     )
 
     const { pathname } = new URL(
-      await start(['dashboard'], { BROWSER: `/bin/sh ${directory}/browser %s` }).url(),
+      await startCommand(['dashboard'], { BROWSER: `/bin/sh ${directory}/browser %s` }).url(),
     )
-    await expect.poll(() => existsSync(given)).toBe(true)
-    expect(readFileSync(given, 'utf8')).not.toContain(pathname.slice(1, -1))
-    expect((await query(readFileSync(given, 'utf8'))).headers.location).toBe(pathname)
+    await expect.poll(() => existsSync(urlFile)).toBe(true)
+    expect(readFileSync(urlFile, 'utf8')).not.toContain(pathname.slice(1, -1))
+    expect((await query(readFileSync(urlFile, 'utf8'))).headers.location).toBe(pathname)
   })
 
   it.each([
-    { env: {}, says: 'there is no display' },
-    { env: { BROWSER: '/bin/false' }, says: 'ended with status 1' },
-    { env: { BROWSER: '/no/browser' }, says: 'does not start' },
-  ])('is not needed: $says', async ({ env, says }) => {
-    const { url, err } = start(['dashboard'], env)
-    await expect.poll(err).toMatch(new RegExp(`${says}.*ssh -N -L`, 's'))
+    { env: {}, message: 'there is no display' },
+    { env: { BROWSER: '/bin/false' }, message: 'exited with status 1' },
+    { env: { BROWSER: '/no/browser' }, message: 'does not start' },
+  ])('is not needed: $message', async ({ env, message }) => {
+    const { url, err } = startCommand(['dashboard'], env)
+
+    await expect.poll(err).toMatch(new RegExp(`${message}.*ssh -N -L`, 's'))
     expect((await query(await url())).status).toBe(200)
   })
 
   it('runs as the user who typed sudo, without the variables of root', () => {
     const env = { DISPLAY: ':0', AWS_SECRET_ACCESS_KEY: 'key' }
+
     expect(selectOpener(env, 1000)).toMatchObject({ program: 'xdg-open' })
     expect(selectOpener(env, 0)).toHaveProperty('not')
 

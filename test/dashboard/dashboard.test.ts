@@ -8,7 +8,7 @@ import { pause } from '../../src/base/clock.js'
 import { serveDashboard } from '../../src/dashboard/server/serve.js'
 import { query, sampleSnapshot, scratch } from './sample.js'
 
-const start = async () => {
+const startDashboard = async () => {
   const directory = scratch()
   const reportsDir = join(directory, 'drills')
   mkdirSync(join(reportsDir, 'first'), { recursive: true })
@@ -21,10 +21,11 @@ const start = async () => {
   }
 
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text)
-  const state = { listeners: new Set<() => void>(), troubles: [] as string[], made: 0 }
+
+  const state = { listeners: new Set<() => void>(), troubles: [] as string[], viewsBuilt: 0 }
   const source = {
     current: () => {
-      state.made++
+      state.viewsBuilt++
       return { snapshot: { ...sampleSnapshot(), troubles: state.troubles }, reports: [] }
     },
     listen: (listener: () => void) => {
@@ -54,18 +55,18 @@ const openEvents = async (url: string): Promise<IncomingMessage> => {
   return response
 }
 
-const readUntil = async (lines: AsyncIterator<string>, desired: RegExp): Promise<string> => {
+const readUntil = async (lines: AsyncIterator<string>, pattern: RegExp): Promise<string> => {
   for (let line = await lines.next(); !line.done; line = await lines.next()) {
-    if (desired.test(line.value)) return line.value
+    if (pattern.test(line.value)) return line.value
   }
-  throw new Error(`the stream ended without ${desired}`)
+  throw new Error(`the stream ended without ${pattern}`)
 }
 
 const paths = ['', 'app.js', 'app.css', 'events', 'reports/first']
 
 describe('the guards of the dashboard', () => {
   it('serve the page with a policy that allows nothing from outside', async () => {
-    const { url } = await start()
+    const { url } = await startDashboard()
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[0-9a-f]{32}\/$/)
 
     const { status, headers, text } = await query(url)
@@ -87,24 +88,25 @@ describe('the guards of the dashboard', () => {
   })
 
   it('need the secret of this start for every path', async () => {
-    const { origin, secret, state } = await start()
-    for (const wrong of [
+    const { origin, secret, state } = await startDashboard()
+
+    for (const wrongPrefix of [
       '',
       '/',
       '/open',
       `/${secret.slice(1)}`,
       `/${secret}0`,
-      `/${(await start()).secret}`,
+      `/${(await startDashboard()).secret}`,
       '/%zz',
     ]) {
       for (const path of paths) {
-        const response = await query(`${origin}${wrong}/${path}`)
-        expect([wrong, path, response.status]).toEqual([wrong, path, 404])
+        const response = await query(`${origin}${wrongPrefix}/${path}`)
+        expect([wrongPrefix, path, response.status]).toEqual([wrongPrefix, path, 404])
         expect(JSON.stringify(response)).not.toContain(secret)
       }
     }
 
-    expect(state.made).toBe(0)
+    expect(state.viewsBuilt).toBe(0)
   })
 
   it.each([
@@ -115,24 +117,25 @@ describe('the guards of the dashboard', () => {
     { origin: 'http://127.0.0.1:1' },
     { origin: 'null' },
   ])('refuse %o', async (headers) => {
-    const { url } = await start()
+    const { url } = await startDashboard()
     for (const path of paths) expect((await query(url + path, { headers })).status).toBe(403)
   })
 
   it('accept a tunnel with another port', async () => {
     const headers = { host: 'localhost:9999', origin: 'http://localhost:9999' }
-    expect((await query((await start()).url, { headers })).status).toBe(200)
+    expect((await query((await startDashboard()).url, { headers })).status).toBe(200)
   })
 
   it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'HEAD'])('refuse %s', async (method) => {
-    const { url, state } = await start()
+    const { url, state } = await startDashboard()
     expect((await query(`${url}events`, { method })).status).toBe(405)
     expect(state.listeners.size).toBe(0)
   })
 
   it('serve reports in a sandbox, and no other file', async () => {
-    const { url } = await start()
+    const { url } = await startDashboard()
     const { text, headers } = await query(`${url}reports/first`)
+
     expect(text).toBe('report')
     expect(headers['content-security-policy']).toMatch(/; sandbox$/)
     for (const id of ['second', 'first%2F..%2F..', 'first%00', 'a'.repeat(300)]) {
@@ -144,34 +147,35 @@ describe('the guards of the dashboard', () => {
   })
 
   it('let the address for the browser work once, and only for a minute', async () => {
-    const { origin, oneTimeUrl, secret } = await start()
-    const once = oneTimeUrl()
-    expect(once).not.toContain(secret)
-    expect((await query(`${origin}/open/other`)).status).toBe(404)
-    expect((await query(once)).headers.location).toBe(`/${secret}/`)
-    expect((await query(once)).status).toBe(404)
+    const { origin, oneTimeUrl, secret } = await startDashboard()
+    const singleUseUrl = oneTimeUrl()
 
-    const earlier = vi.spyOn(performance, 'now').mockReturnValue(performance.now() - 61_000)
-    const old = oneTimeUrl()
-    earlier.mockRestore()
-    expect((await query(old)).status).toBe(404)
+    expect(singleUseUrl).not.toContain(secret)
+    expect((await query(`${origin}/open/other`)).status).toBe(404)
+    expect((await query(singleUseUrl)).headers.location).toBe(`/${secret}/`)
+    expect((await query(singleUseUrl)).status).toBe(404)
+
+    const clockSpy = vi.spyOn(performance, 'now').mockReturnValue(performance.now() - 61_000)
+    const expiredUrl = oneTimeUrl()
+    clockSpy.mockRestore()
+    expect((await query(expiredUrl)).status).toBe(404)
   })
 })
 
 describe('the events', () => {
   it('are the view, each change and heartbeats, until the browser leaves', async () => {
-    const { url, change, state } = await start()
+    const { url, change, state } = await startDashboard()
     const response = await openEvents(url)
     const lines = createInterface({ input: response })[Symbol.asyncIterator]()
-    const view = async () => JSON.parse((await readUntil(lines, /^data: \{/)).slice(6))
+    const readView = async () => JSON.parse((await readUntil(lines, /^data: \{/)).slice(6))
 
-    expect(await view()).toMatchObject({
+    expect(await readView()).toMatchObject({
       at: expect.any(String),
       snapshot: { cluster: { name: 'shop' } },
     })
 
     change('one\n\ndata: two')
-    expect((await view()).snapshot.troubles).toEqual(['one\n\ndata: two'])
+    expect((await readView()).snapshot.troubles).toEqual(['one\n\ndata: two'])
 
     await readUntil(lines, /^event: heartbeat$/)
     response.destroy()
@@ -179,17 +183,17 @@ describe('the events', () => {
   })
 
   it('do not queue up for a browser that does not read, which then gets the latest view', async () => {
-    const { url, change, state } = await start()
+    const { url, change, state } = await startDashboard()
     const response = await openEvents(url)
 
-    // Each is larger than the buffers of the connection.
-    const large = 'x'.repeat(16_000_000)
+    // Each view is larger than the socket buffers.
+    const largeText = 'x'.repeat(16_000_000)
     for (let round = 0; round < 10; round++) {
-      change(large)
+      change(largeText)
       await pause(150)
     }
 
-    expect(state.made).toBeLessThanOrEqual(4)
+    expect(state.viewsBuilt).toBeLessThanOrEqual(4)
 
     change('latest')
     await readUntil(createInterface({ input: response })[Symbol.asyncIterator](), /"latest"/)
@@ -197,10 +201,11 @@ describe('the events', () => {
   })
 
   it('end when the server closes', async () => {
-    const { url, close, state } = await start()
-    const broken = once((await openEvents(url)).resume(), 'error')
+    const { url, close, state } = await startDashboard()
+    const streamError = once((await openEvents(url)).resume(), 'error')
+
     await close()
-    await broken
+    await streamError
 
     await expect.poll(() => state.listeners.size).toBe(0)
   })

@@ -14,6 +14,7 @@ describe('the metrics', () => {
     }
 
     const input = await renderMetrics({ ...sample, leases }, 0, false)
+
     expect(input).not.toMatch(/^forged/m)
     expect(spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toMatchObject({
       status: 0,

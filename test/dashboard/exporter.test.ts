@@ -6,20 +6,21 @@ import type { Snapshot } from '../../src/model/snapshot.js'
 import { takeLock } from '../../src/run/lock.js'
 import { freshMs, query, sampleSnapshot, scratch } from './sample.js'
 
-const seriesIn = (text: string): string[] =>
+const parseSeries = (text: string): string[] =>
   text
     .split('\n')
     .filter((line) => line.startsWith('quorate_'))
     .map((line) => line.replace('quorate_', '').replace(/,cluster="shop"|\{cluster="shop"\}/, ''))
 
-const seriesOf = async (snapshot: Snapshot, nowMs = 1500): Promise<string[]> =>
-  seriesIn(await renderMetrics(snapshot, nowMs, false))
+const renderSeries = async (snapshot: Snapshot, nowMs = 1500): Promise<string[]> =>
+  parseSeries(await renderMetrics(snapshot, nowMs, false))
 
 describe('the metrics', () => {
   const sample = sampleSnapshot(0)
 
   it('have the checks, the holder, the leaders, the drift and their own age', async () => {
-    const series = await seriesOf(sample)
+    const series = await renderSeries(sample)
+
     expect(series).toEqual(
       expect.arrayContaining([
         'check_status{check="etcd/leader",status="pass"} 1',
@@ -38,24 +39,25 @@ describe('the metrics', () => {
         'exporter_data_stale{part="checks"} 0',
       ]),
     )
-    expect(series.filter((one) => /nodes\/cloud|virtual_ip_holder.*lb-2/.test(one))).toEqual([])
+    expect(series.filter((line) => /nodes\/cloud|virtual_ip_holder.*lb-2/.test(line))).toEqual([])
   })
 
   it('say nothing about the cluster when all data is stale', async () => {
-    const series = await seriesOf(sample, freshMs)
+    const series = await renderSeries(sample, freshMs)
+
     expect(
       series.filter(
-        (one) => !/^(exporter_|cluster_info|operation_running|check_status.* 0$)/.test(one),
+        (line) => !/^(exporter_|cluster_info|operation_running|check_status.* 0$)/.test(line),
       ),
     ).toEqual([
       'check_status{check="etcd/leader",status="unknown"} 1',
       'check_status{check="machines/reachable",status="unknown"} 1',
     ])
-    expect(series.filter((one) => /^exporter_data_stale.* 0$/.test(one))).toEqual([])
+    expect(series.filter((line) => /^exporter_data_stale.* 0$/.test(line))).toEqual([])
   })
 
-  it('call the checks stale before their first result', async () => {
-    const series = await seriesOf({
+  it('mark the checks as stale before their first result', async () => {
+    const series = await renderSeries({
       v: 1,
       atMs: 0,
       cluster: sample.cluster,
@@ -72,17 +74,17 @@ describe('the metrics', () => {
   })
 
   it.each([
-    { silent: ['lb-2'], counted: [] },
-    { silent: [], counted: ['virtual_ip_holders 0'] },
+    { silent: ['lb-2'], expected: [] },
+    { silent: [], expected: ['virtual_ip_holders 0'] },
   ])(
-    'count no holder only if all balancers respond: silent $silent',
-    async ({ silent, counted }) => {
-      const series = await seriesOf({
+    'count no holder only if all balancers respond: unreachable $silent',
+    async ({ silent, expected }) => {
+      const series = await renderSeries({
         ...sample,
         virtualIp: { atMs: 0, staleAtMs: freshMs, address: '192.0.2.10', holders: [], silent },
       })
 
-      expect(series.filter((one) => one.startsWith('virtual_ip_holders'))).toEqual(counted)
+      expect(series.filter((line) => line.startsWith('virtual_ip_holders'))).toEqual(expected)
     },
   )
 
@@ -93,8 +95,8 @@ describe('the metrics', () => {
     )
 
     expect(
-      (await seriesOf(sample))
-        .map((one) => one.split(/[{ ]/)[0])
+      (await renderSeries(sample))
+        .map((line) => line.split(/[{ ]/)[0])
         .filter((name) => !page.includes(`\`${name}\``)),
     ).toEqual([])
   })
@@ -108,7 +110,7 @@ it('the exporter forgets a machine that has left, and sees a change that has the
 
   const first = await query(`${origin}/metrics`)
   expect(first.headers['content-type']).toContain('version=0.0.4')
-  expect(seriesIn(first.text)).toEqual(
+  expect(parseSeries(first.text)).toEqual(
     expect.arrayContaining(['operation_running 0', 'machine_reachable{machine="lb-2",zone="b"} 0']),
   )
 
@@ -116,6 +118,6 @@ it('the exporter forgets a machine that has left, and sees a change that has the
   onTestFinished((await takeLock(lock, 'apply', () => new Date())).release)
 
   const { text } = await query(`${origin}/metrics`)
-  expect(seriesIn(text)).toContain('operation_running 1')
+  expect(parseSeries(text)).toContain('operation_running 1')
   expect(text).not.toContain('lb-2')
 })

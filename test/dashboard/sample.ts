@@ -7,10 +7,10 @@ import type { Snapshot } from '../../src/model/snapshot.js'
 
 export const freshMs = 60_000
 
-/** A cluster with every part of a snapshot, in which lb-2 is silent and one check fails. */
+/** A cluster with every part of a snapshot, in which lb-2 is unreachable and one check fails. */
 export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
-  const seen = { atMs, staleAtMs: atMs + freshMs }
-  const ssh = { ...seen, reachable: true }
+  const freshness = { atMs, staleAtMs: atMs + freshMs }
+  const ssh = { ...freshness, reachable: true }
   return {
     v: 1,
     atMs,
@@ -28,31 +28,31 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
         zone: 'a',
         roles: ['balancer'],
         ssh,
-        proxy: { ...seen, running: true, backends: [] },
+        proxy: { ...freshness, running: true, backends: [] },
       },
       {
         name: 'lb-2',
         address: '192.0.2.12',
         zone: 'b',
         roles: ['balancer'],
-        ssh: { ...seen, reachable: false },
+        ssh: { ...freshness, reachable: false },
       },
       {
         name: 'cp-1',
         address: '192.0.2.21',
         roles: ['control-plane', 'etcd'],
         ssh,
-        apiServer: { ...seen, ready: true },
-        etcd: { ...seen, state: 'leader' },
-        node: { ...seen, ready: false, version: 'v1.37.3', cordoned: false },
+        apiServer: { ...freshness, ready: true },
+        etcd: { ...freshness, state: 'leader' },
+        node: { ...freshness, ready: false, version: 'v1.37.3', cordoned: false },
       },
     ],
-    virtualIp: { ...seen, address: '192.0.2.10', holders: ['lb-1'], silent: ['lb-2'] },
-    endpoint: { ...seen, ready: true, latencyMs: 4 },
-    leases: { ...seen, items: [{ name: 'kube-scheduler', holder: 'cp-1', transitions: 0 }] },
-    layers: [{ ...seen, layer: 'balancer', total: 2, serving: 1, needed: 1, survives: 0 }],
+    virtualIp: { ...freshness, address: '192.0.2.10', holders: ['lb-1'], silent: ['lb-2'] },
+    endpoint: { ...freshness, ready: true, latencyMs: 4 },
+    leases: { ...freshness, items: [{ name: 'kube-scheduler', holder: 'cp-1', transitions: 0 }] },
+    layers: [{ ...freshness, layer: 'balancer', total: 2, serving: 1, needed: 1, survives: 0 }],
     checks: {
-      ...seen,
+      ...freshness,
       items: [
         {
           id: 'etcd/leader',
@@ -78,13 +78,13 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
       ],
     },
     due: {
-      ...seen,
+      ...freshness,
       items: [
         { kind: 'certificate', what: 'a', dueMs: 2_000_000, soon: false },
         { kind: 'certificate', what: 'b', dueMs: 1_000_000, soon: true },
       ],
     },
-    drift: { ...seen, steps: 2, edits: 0, first: [] },
+    drift: { ...freshness, steps: 2, edits: 0, first: [] },
     troubles: [],
   }
 }
@@ -96,18 +96,20 @@ export const scratch = (): string => {
   return directory
 }
 
-/** Unlike fetch, it sends any Host, and the path as it is. */
+/**
+ * Sends an HTTP request. Unlike fetch, it allows any Host header and does not normalize the path.
+ */
 export const query = (
   url: string,
   { method = 'GET', headers = {} }: { method?: string; headers?: Record<string, string> } = {},
 ): Promise<{ status: number; headers: Record<string, unknown>; text: string }> =>
-  new Promise((done, reject) => {
+  new Promise((resolve, reject) => {
     const { origin } = new URL(url)
-    const sent = request(
+    const clientRequest = request(
       origin,
       { path: url.slice(origin.length), method, headers, agent: false },
       async (response) => {
-        done({
+        resolve({
           status: response.statusCode ?? 0,
           headers: response.headers,
           text: Buffer.concat(await response.toArray()).toString(),
@@ -115,5 +117,5 @@ export const query = (
       },
     )
 
-    sent.on('error', reject).end()
+    clientRequest.on('error', reject).end()
   })

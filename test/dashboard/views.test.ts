@@ -12,12 +12,12 @@ import { sampleSnapshot, scratch } from './sample.js'
 
 const at = '2026-12-26T10:00:00.000Z'
 
-const lines = (run: string, ...bodies: EventBody[]): string =>
+const renderJournal = (run: string, ...bodies: EventBody[]): string =>
   bodies.map((body, seq) => `${JSON.stringify({ v: 1, run, seq, at, ...body })}\n`).join('')
 
-const started = (verb: string): EventBody => ({
+const runStarted = (command: string): EventBody => ({
   type: 'run.started',
-  verb,
+  verb: command,
   cluster: 'shop',
   place: 'lab',
   machines: [],
@@ -25,7 +25,7 @@ const started = (verb: string): EventBody => ({
 
 const warning = (text: string): EventBody => ({ type: 'note', level: 'warning', text })
 
-describe('the reader of a journal', () => {
+describe('the journal reader', () => {
   const open = () => {
     const path = join(scratch(), 'journal')
     const events: Event[] = []
@@ -34,13 +34,13 @@ describe('the reader of a journal', () => {
 
   it('starts with the last run, even after gigabytes and if that run is long', async () => {
     const { path, events, read } = open()
-    writeFileSync(path, lines('first', started('up')))
+    writeFileSync(path, renderJournal('first', runStarted('up')))
     truncateSync(path, 8 * 2 ** 30)
 
     const notes = Array.from({ length: 5000 }, () => warning('é "type":"run.started"'))
     appendFileSync(
       path,
-      `\n${lines('before', started('up'))}${lines('last', started('apply'), ...notes)}`,
+      `\n${renderJournal('before', runStarted('up'))}${renderJournal('last', runStarted('apply'), ...notes)}`,
     )
     await read()
 
@@ -54,15 +54,15 @@ describe('the reader of a journal', () => {
     const { path, events, read } = open()
     expect(await read()).toBe(false)
 
-    const line = lines('a', started('up'))
+    const line = renderJournal('a', runStarted('up'))
     writeFileSync(path, line.slice(0, 90))
     await read()
     expect(events).toEqual([])
 
-    appendFileSync(path, `${line.slice(90)}{"v":1,"ru\nnull\n${lines('a', warning('w'))}`)
+    appendFileSync(path, `${line.slice(90)}{"v":1,"ru\nnull\n${renderJournal('a', warning('w'))}`)
     expect([await read(), await read()]).toEqual([true, false])
 
-    writeFileSync(path, lines('b', started('up')))
+    writeFileSync(path, renderJournal('b', runStarted('up')))
     await read()
     expect(events.map(({ run, type }) => `${run} ${type}`)).toEqual([
       'a run.started',
@@ -73,7 +73,9 @@ describe('the reader of a journal', () => {
 })
 
 describe('the views', () => {
-  const start = async (before: (files: { journal: string; drills: string }) => void = () => {}) => {
+  const start = async (
+    prepare: (files: { journal: string; drills: string }) => void = () => {},
+  ) => {
     const directory = scratch()
     const files = {
       journal: join(directory, 'journal'),
@@ -81,7 +83,7 @@ describe('the views', () => {
       drills: join(directory, 'drills'),
     }
 
-    before(files)
+    prepare(files)
     const stop = new AbortController()
     onTestFinished(() => stop.abort())
 
@@ -96,7 +98,7 @@ describe('the views', () => {
       view = source.current()
     })
     const write = (...bodies: EventBody[]): void =>
-      appendFileSync(files.journal, lines('run', ...bodies))
+      appendFileSync(files.journal, renderJournal('run', ...bodies))
 
     return {
       files,
@@ -115,13 +117,13 @@ describe('the views', () => {
     const { write, view, lock } = await start()
     expect(view().activity).toBeUndefined()
 
-    const held = await lock()
+    const heldLock = await lock()
     const clients = [{ name: 'writes', requests: 10, failed: 1, longestMs: 200 }]
     const recent = { requests: 20, failed: 0, slowMs: 9 }
     const step = { step: 'b', title: 'restart etcd', machine: 'cp-1' }
 
     write(
-      started('apply'),
+      runStarted('apply'),
       { type: 'steps.planned', steps: 3 },
       { type: 'step.done', step: 'a', title: 'write files', ms: 1, changed: true },
       { type: 'step.started', ...step },
@@ -150,7 +152,7 @@ describe('the views', () => {
       { type: 'run.finished', verb: 'apply', ok: false, ms: 1, changed: 1 },
     )
 
-    await held.release()
+    await heldLock.release()
     const log = [
       { text: 'write files' },
       { level: 'failed', text: expect.stringMatching(/^restart etcd: .*no room/) },
@@ -161,7 +163,7 @@ describe('the views', () => {
 
   it('show the fault of a drill, and a killed drill as killed', async () => {
     const { write, view, lock } = await start()
-    const held = await lock()
+    const heldLock = await lock()
     const fault = { of: 2, fault: 'f', title: 'power off', victims: ['lb-1'], predictedMs: 500 }
 
     const result = {
@@ -175,7 +177,7 @@ describe('the views', () => {
     } as const
 
     write(
-      started('drill'),
+      runStarted('drill'),
       { type: 'drill.fault.done', n: 1, ...fault, ...result, reasons: [] },
       { type: 'drill.fault.started', n: 2, role: 'holder', ...fault },
       { type: 'drill.fault.phase', n: 2, fault: 'f', phase: 'hold' },
@@ -190,21 +192,24 @@ describe('the views', () => {
         faults: [{ outageMs: 400 }],
       })
 
-    await held.release()
+    await heldLock.release()
     await expect.poll(() => view().activity?.state).toBe('killed')
     expect(view().activity?.fault).toBeUndefined()
   })
 
   it('stay small during a long run', async () => {
-    const sampled: EventBody = {
+    const sampleEvent: EventBody = {
       type: 'clients.sampled',
       clients: [],
       recent: { requests: 1, failed: 0, slowMs: 1 },
     }
 
-    const many = Array.from({ length: 3000 }, (_, index) => [sampled, warning(`${index}`)]).flat()
+    const events = Array.from({ length: 3000 }, (_, index) => [
+      sampleEvent,
+      warning(`${index}`),
+    ]).flat()
     const { view } = await start(({ journal }) =>
-      writeFileSync(journal, lines('run', started('upgrade'), ...many)),
+      writeFileSync(journal, renderJournal('run', runStarted('upgrade'), ...events)),
     )
 
     expect(view().activity?.log.at(-1)?.text).toBe('2999')
@@ -226,7 +231,7 @@ describe('the views', () => {
     ])
 
     addReport(files.drills, '2026-04', renderJsonReport(report))
-    write(started('drill'), { type: 'run.finished', verb: 'drill', ok: true, ms: 1, changed: 0 })
+    write(runStarted('drill'), { type: 'run.finished', verb: 'drill', ok: true, ms: 1, changed: 0 })
     await expect.poll(() => view().reports.map(({ id }) => id)).toEqual(['2026-04', '2026-01'])
   })
 

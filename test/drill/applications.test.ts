@@ -13,29 +13,29 @@ import { summarizeReport } from '../../src/drill/report/summary.js'
 import { getDrillExitStatus } from '../../src/drill/report/verdict.js'
 import { FakeEnvironment } from './support/fake-environment.js'
 
-const base = mkdtempSync(join(tmpdir(), 'drill-'))
-afterAll(() => rmSync(base, { recursive: true, force: true }))
+const baseDir = mkdtempSync(join(tmpdir(), 'drill-'))
+afterAll(() => rmSync(baseDir, { recursive: true, force: true }))
 let runs = 0
 
 const url = 'http://web.shop.svc/?a=<b>'
 
-const replica = (machine, more = {}) => ({
+const replica = (machine, overrides = {}) => ({
   pod: `web-${machine}`,
   machine,
   ready: true,
   state: 'Running',
   hasReadinessProbe: true,
-  ...more,
+  ...overrides,
 })
 
-const spread = [replica('w-1', { zone: 'a' }), replica('w-2', { zone: 'b' })]
+const spreadReplicas = [replica('w-1', { zone: 'a' }), replica('w-2', { zone: 'b' })]
 
 const style = {
   palette: new Proxy({}, { get: () => (text) => text }),
   glyphs: { good: '+', bad: 'x', warn: '!', unknown: '?' },
 }
 
-const world = (scripts, replicas = spread) => {
+const createEnvironment = (scripts, replicas = spreadReplicas) => {
   const environment = new FakeEnvironment({ 'quorum-lost': { outageMs: Infinity }, ...scripts })
   environment.application = replicas && { url, service: 'shop/web', replicas }
   return environment
@@ -43,7 +43,7 @@ const world = (scripts, replicas = spread) => {
 
 const drill = (environment, select) =>
   runDrill(environment, {
-    directory: join(base, String(++runs)),
+    directory: join(baseDir, String(++runs)),
     quorate: '0.0.0',
     select,
     seed: 7,
@@ -53,30 +53,33 @@ const drill = (environment, select) =>
     pace: { holdMs: 350, settleMs: 120 },
   })
 
-const inFault = ({ report }, id) => report.faults.find((fault) => fault.id === id)
+const findFault = ({ report }, id) => report.faults.find((fault) => fault.id === id)
 
 describe.concurrent('a drill with a probe', () => {
   it('says what passed, then what was not tried and the command for it', async () => {
-    const result = await drill(world({}), { only: ['apiserver-kill'] })
+    const result = await drill(createEnvironment({}), { only: ['apiserver-kill'] })
     const [passed, basis, untried, command] = renderDrillSummary(result, style)
+
     expect(passed).toBe('+ Passed: demo survived the fault that was tried without losing a write.')
     expect(basis).toContain(`${url} answered every request.`)
     expect(untried).toMatch(/^ {2}Not tried: the loss of lb-1, .*; \d+ other faults\.$/)
     expect(command).toBe('  To try more, run: quorate drill demo')
     expect(getDrillExitStatus(result.report)).toBe(0)
-    expect(inFault(result, 'apiserver-kill').timeline.lanes[0]).toMatchObject({
+    expect(findFault(result, 'apiserver-kill').timeline.lanes[0]).toMatchObject({
       group: 'application',
       name: 'web.shop.svc/?a=<b>',
     })
-    expect(inFault(result, 'apiserver-kill').measured.map(({ probe }) => probe)).not.toContain(url)
+    expect(findFault(result, 'apiserver-kill').measured.map(({ probe }) => probe)).not.toContain(
+      url,
+    )
   })
 
   it('keeps a fault active until the Service has excluded the lost replica', async () => {
     const result = await drill(
-      world({ 'worker-power': { application: { outageMs: 1500, every: 2 } } }),
+      createEnvironment({ 'worker-power': { application: { outageMs: 1500, every: 2 } } }),
       { only: ['worker-power'] },
     )
-    const { times, applications } = inFault(result, 'worker-power')
+    const { times, applications } = findFault(result, 'worker-power')
 
     expect(times.healedMs - times.effectiveMs).toBeGreaterThan(1500)
     expect(applications).toMatchObject([
@@ -87,16 +90,17 @@ describe.concurrent('a drill with a probe', () => {
     )
   })
 
-  it('fails an application that is down until the revert, names the cause in every format, and leaves the verdict of the cluster', async () => {
-    const environment = world({ 'zone-power': { application: { outageMs: Infinity } } }, [
-      replica('w-1', { localVolume: 'db' }),
-    ])
+  it('fails an application that is down until the revert, names the cause in every format, and keeps the verdict of the cluster', async () => {
+    const environment = createEnvironment(
+      { 'zone-power': { application: { outageMs: Infinity } } },
+      [replica('w-1', { localVolume: 'db' })],
+    )
     const result = await drill(environment, { only: ['zone-power'], zone: 'a' })
     const { report } = result
 
     expect(report.faults.map(({ verdict }) => verdict)).toEqual(['pass', 'pass', 'pass'])
     expect(report.applications).toMatchObject([{ says: 'failed in zone-power' }])
-    expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(38_200)
+    expect(findFault(result, 'zone-power').applications[0].limitMs).toBe(38_200)
     expect([getDrillExitStatus(report), summarizeReport(report).label]).toEqual([
       4,
       'Application failed',
@@ -126,23 +130,29 @@ describe.concurrent('a drill with a probe', () => {
 
   it('fails an application that needs the API, without voiding the score', async () => {
     const result = await drill(
-      world({ 'quorum-lost': { outageMs: Infinity, application: { outageMs: Infinity } } }),
+      createEnvironment({
+        'quorum-lost': { outageMs: Infinity, application: { outageMs: Infinity } },
+      }),
       {
         only: ['proxy-kill'],
       },
     )
 
-    expect(inFault(result, 'quorum-lost')).toMatchObject({
+    expect(findFault(result, 'quorum-lost')).toMatchObject({
       verdict: 'pass',
       applications: [{ verdict: 'fail', causes: [{ kind: 'unknown' }] }],
     })
     expect(result.report.score.void).toBeUndefined()
   })
 
-  it('does not judge an application that also fails without a fault', async () => {
-    const { report } = await drill(world({ 'no-fault': { application: { outageMs: 100 } } }), {
-      only: ['proxy-kill'],
-    })
+  it('does not evaluate an application that also fails without a fault', async () => {
+    const { report } = await drill(
+      createEnvironment({ 'no-fault': { application: { outageMs: 100 } } }),
+      {
+        only: ['proxy-kill'],
+      },
+    )
+
     expect(report.applications).toMatchObject([
       { verdict: 'not-evaluated', says: expect.stringContaining('without any fault') },
     ])
@@ -150,19 +160,19 @@ describe.concurrent('a drill with a probe', () => {
   })
 
   it('injects nothing while the application is not ready, neither at the start nor later', async () => {
-    const down = Object.assign(world({}), { notReady: 'refused' })
-    await expect(drill(down, { only: ['proxy-kill'] })).rejects.toMatchObject({
+    const notReadyAtStart = Object.assign(createEnvironment({}), { notReady: 'refused' })
+    await expect(drill(notReadyAtStart, { only: ['proxy-kill'] })).rejects.toMatchObject({
       problem: { code: 'Q6505' },
     })
-    expect(down.done.filter((step) => step.startsWith('inject'))).toEqual([])
+    expect(notReadyAtStart.calls.filter((step) => step.startsWith('inject'))).toEqual([])
 
-    const later = world({
-      'apiserver-kill': { onInject: () => Object.assign(later, { notReady: 'refused' }) },
+    const notReadyLater = createEnvironment({
+      'apiserver-kill': { onInject: () => Object.assign(notReadyLater, { notReady: 'refused' }) },
     })
-    expect((await drill(later, { only: ['apiserver-kill', 'proxy-kill'] })).problem?.code).toBe(
-      'Q6505',
-    )
-    expect(later.done.filter((step) => step.startsWith('inject'))).toEqual([
+    expect(
+      (await drill(notReadyLater, { only: ['apiserver-kill', 'proxy-kill'] })).problem?.code,
+    ).toBe('Q6505')
+    expect(notReadyLater.calls.filter((step) => step.startsWith('inject'))).toEqual([
       'inject no-fault',
       'inject apiserver-kill',
     ])
@@ -170,7 +180,7 @@ describe.concurrent('a drill with a probe', () => {
 })
 
 it('shows no score after a failed control, and gives the reason once', async () => {
-  const result = await drill(world({ 'no-fault': { redundancyMs: Infinity } }, null), {
+  const result = await drill(createEnvironment({ 'no-fault': { redundancyMs: Infinity } }, null), {
     profile: 'quick',
   })
   const { report } = result
@@ -196,7 +206,7 @@ it.each([
     { replicas: [replica('w-1'), replica('w-2', { hasReadinessProbe: false })] },
   ],
   [['replica-lost'], { replicas: [replica('w-1'), replica('w-2', { localVolume: 'elsewhere' })] }],
-  [['address-of-machine'], { machine: 'w-1', replicas: spread }],
+  [['address-of-machine'], { machine: 'w-1', replicas: spreadReplicas }],
   [['unknown'], { replicas: [replica('w-2')] }],
   [['unknown'], {}],
 ])('names the causes %j after the loss of w-1 and w-3', (kinds, facts) => {

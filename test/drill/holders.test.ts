@@ -13,42 +13,44 @@ import { example } from './faults/support/examples.js'
 const moments = { plannedMs: 0, brokenMs: 1000, healedMs: 6000, toMs: 8000, redundancyBackMs: 9000 }
 const endMs = 9100
 
-/** The reports of a sampler, 20 in a second. */
-const beats = (fromMs: number, toMs: number, has: 0 | 1): string[] =>
+/** The heartbeat lines of a sampler, 20 per second. */
+const buildHeartbeats = (fromMs: number, toMs: number, hasAddress: 0 | 1): string[] =>
   Array.from(
     { length: Math.floor((toMs - fromMs) / 50) },
-    (_, i) => `. ${fromMs + 50 * (i + 1)} ${has}`,
+    (_, i) => `. ${fromMs + 50 * (i + 1)} ${hasAddress}`,
   )
 
 const losesAt = (ms: number): string[] => [
   'hello 0',
   '+ 0',
-  ...beats(0, ms, 1),
+  ...buildHeartbeats(0, ms, 1),
   `- ${ms}`,
-  ...beats(ms, endMs, 0),
+  ...buildHeartbeats(ms, endMs, 0),
 ]
 
 const gainsAt = (ms: number): string[] => [
   'hello 0',
   '- 0',
-  ...beats(0, ms, 0),
+  ...buildHeartbeats(0, ms, 0),
   `+ ${ms}`,
-  ...beats(ms, endMs, 1),
+  ...buildHeartbeats(ms, endMs, 1),
 ]
 
-const idle = ['hello 0', '- 0', ...beats(0, endMs, 0)]
+const idle = ['hello 0', '- 0', ...buildHeartbeats(0, endMs, 0)]
 
-const holdersFrom = (lines: Record<string, string[]>) => {
-  const machines = Object.entries(lines).map(([label, own]) => {
-    const seen = new AddressOwnership()
-    for (const line of own) seen.line(line, new MachineClock(true, 0))
+const evaluateSamplerOutput = (lines: Record<string, string[]>) => {
+  const machines = Object.entries(lines).map(([label, machineLines]) => {
+    const ownership = new AddressOwnership()
+    for (const line of machineLines) ownership.line(line, new MachineClock(true, 0))
 
-    const unseen = [...seen.unseen, { fromMs: seen.knownMs, toMs: endMs }].map((one) => ({
-      ...one,
-      label,
-    }))
+    const unseen = [...ownership.unseen, { fromMs: ownership.knownMs, toMs: endMs }].map(
+      (interval) => ({
+        ...interval,
+        label,
+      }),
+    )
 
-    return { held: seen.intervals(label), unseen }
+    return { held: ownership.intervals(label), unseen }
   })
 
   const [owners, unseen] = [
@@ -59,8 +61,8 @@ const holdersFrom = (lines: Record<string, string[]>) => {
   return evaluateVipHolders({ mayHold: Object.keys(lines), owners, moments, oneHolder: { unseen } })
 }
 
-/** A fault that passes, apart from these members. */
-const evaluated = (more: Partial<FaultReport>, headline: object = {}) => {
+/** Evaluates a passing fault with these overrides. Returns the verdict, then the reason kinds. */
+const evaluateWith = (overrides: Partial<FaultReport>, headline: object = {}) => {
   const { verdict, reasons } = evaluateFault({
     predicted: { probe: 'new connection', worstMs: null, formula: '' },
     measured: [
@@ -71,31 +73,39 @@ const evaluated = (more: Partial<FaultReport>, headline: object = {}) => {
     undoProof: { proven: true },
     safety: { verdict: 'valid' },
     redundancy: { back: true },
-    ...more,
+    ...overrides,
   } as FaultReport)
 
   return [verdict, ...reasons.map(({ kind }) => kind)]
 }
 
-const verdictOf = (lines: Record<string, string[]>) => evaluated({ virtualIp: holdersFrom(lines) })
+const evaluateLines = (lines: Record<string, string[]>) =>
+  evaluateWith({ virtualIp: evaluateSamplerOutput(lines) })
 
 describe('a single holder under a partition', () => {
-  it('is proven if one lets go before the next takes the address', () => {
+  it('is proven if one releases the address before the next takes it', () => {
     const lines = { a: losesAt(3000), b: gainsAt(3120), c: idle }
-    expect(holdersFrom(lines)).toEqual({ gapMs: 120, splitMs: 0, possibleSplitMs: 0 })
-    expect(verdictOf(lines)).toEqual(['pass'])
+    expect(evaluateSamplerOutput(lines)).toEqual({ gapMs: 120, splitMs: 0, possibleSplitMs: 0 })
+    expect(evaluateLines(lines)).toEqual(['pass'])
   })
 
   it('fails with an overlap that is shorter than the time between two reports', () => {
-    expect(verdictOf({ a: losesAt(3012), b: gainsAt(3010), c: idle })).toEqual([
+    expect(evaluateLines({ a: losesAt(3012), b: gainsAt(3010), c: idle })).toEqual([
       'fail',
       'virtual-ip-split',
     ])
   })
 
-  it('fails with a second holder after clients have recovered, while the parts meet again', () => {
-    const c = ['hello 0', '- 0', ...beats(0, 8500, 0), '+ 8510', '- 8520', ...beats(8550, endMs, 0)]
-    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
+  it('fails with a second holder after clients have recovered, while the partition heals', () => {
+    const c = [
+      'hello 0',
+      '- 0',
+      ...buildHeartbeats(0, 8500, 0),
+      '+ 8510',
+      '- 8520',
+      ...buildHeartbeats(8550, endMs, 0),
+    ]
+    expect(evaluateLines({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
       'fail',
       'virtual-ip-split',
     ])
@@ -103,21 +113,34 @@ describe('a single holder under a partition', () => {
 
   it.each([
     ['never reports', []],
-    ['falls silent', idle.slice(0, 100)],
+    ['stops reporting', idle.slice(0, 100)],
     [
       'loses its session for a second',
-      ['hello 0', '- 0', ...beats(0, 5000, 0), 'hello 6000', '- 6001', ...beats(6000, endMs, 0)],
+      [
+        'hello 0',
+        '- 0',
+        ...buildHeartbeats(0, 5000, 0),
+        'hello 6000',
+        '- 6001',
+        ...buildHeartbeats(6000, endMs, 0),
+      ],
     ],
   ])('is not proven if a balancer %s', (_, c) => {
-    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
+    expect(evaluateLines({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
       'not-evaluated',
       'virtual-ip-unknown',
     ])
   })
 
-  it('is not proven if the sampler of the next holder stood still during the move', () => {
-    const b = ['hello 0', '- 0', ...beats(0, 2500, 0), '+ 3400', ...beats(3400, endMs, 1)]
-    expect(holdersFrom({ a: losesAt(3000), b, c: idle })).toMatchObject({
+  it('is not proven if the sampler of the next holder stalled during the move', () => {
+    const b = [
+      'hello 0',
+      '- 0',
+      ...buildHeartbeats(0, 2500, 0),
+      '+ 3400',
+      ...buildHeartbeats(3400, endMs, 1),
+    ]
+    expect(evaluateSamplerOutput({ a: losesAt(3000), b, c: idle })).toMatchObject({
       splitMs: 0,
       possibleSplitMs: 500,
     })
@@ -138,7 +161,7 @@ it('reports how long a holder kept the address after its thaw', () => {
     splitExpected: true,
   })
 
-  expect(evaluated({ virtualIp })).toEqual(['pass'])
+  expect(evaluateWith({ virtualIp })).toEqual(['pass'])
   expect(
     formatHolderOverlaps([{ id: 'holder-freeze', effectProof: { proven: true }, virtualIp }]),
   ).toEqual(['on two machines for 0.25 s after the thaw: holder-freeze'])
@@ -146,7 +169,7 @@ it('reports how long a holder kept the address after its thaw', () => {
 
 it('fails if the address moves or vanishes while no balancer can do better', () => {
   const verdictWith = (...owners) =>
-    evaluated({
+    evaluateWith({
       virtualIp: evaluateVipHolders({ mayHold: ['a', 'b'], owners, moments, holderStays: true }),
     })
 
@@ -167,9 +190,9 @@ it('expects no holder without a majority, and the service back after the revert'
     virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 },
   })
 
-  expect(evaluated(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
-  expect(evaluated(fault(5000), { failed: 50 })).toEqual(['fail', 'service-never-returned'])
-  expect(evaluated(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
+  expect(evaluateWith(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
+  expect(evaluateWith(fault(5000), { failed: 50 })).toEqual(['fail', 'service-never-returned'])
+  expect(evaluateWith(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
 })
 
 it('limits each run of failures if short outages repeat by design', () => {
@@ -183,25 +206,27 @@ it('limits each run of failures if short outages repeat by design', () => {
     uncertaintyMs: 20,
   })
 
-  expect(evaluated({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual(['pass'])
-  expect(evaluated({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual([
+  expect(evaluateWith({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual([
+    'pass',
+  ])
+  expect(evaluateWith({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual([
     'fail',
     'outage-over-budget',
   ])
   expect(
-    evaluated(
+    evaluateWith(
       { predicted: { ...predicted, repeats: true } },
       { ...failures(30), returnedMs: 6010 },
     ),
   ).toEqual(['pass'])
-  expect(evaluated({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
+  expect(evaluateWith({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
 })
 
 describe('the faults of a cluster', () => {
   const keepalived = example('three-machines')
   const pacemaker: Cluster = { ...keepalived, balancer: 'haproxy-pacemaker' }
 
-  const planOf = (cluster: Cluster, lab: boolean, select = {}) => {
+  const buildPlan = (cluster: Cluster, lab: boolean, select = {}) => {
     const { steps, leftOut } = planDrill(cluster, lab, select, (spec) =>
       predictFault(spec, cluster),
     )
@@ -210,25 +235,25 @@ describe('the faults of a cluster', () => {
     return {
       specs,
       ids: specs.map(({ id }) => id),
-      why: Object.fromEntries(leftOut.map(({ id, because }) => [id, because])),
+      skipReasons: Object.fromEntries(leftOut.map(({ id, because }) => [id, because])),
     }
   }
 
   it('are those of its own manager', () => {
-    const mentioned = (cluster: Cluster) =>
-      Object.keys(planOf(cluster, true).why).concat(planOf(cluster, true).ids)
+    const listAllFaultIds = (cluster: Cluster) =>
+      Object.keys(buildPlan(cluster, true).skipReasons).concat(buildPlan(cluster, true).ids)
 
-    expect(mentioned(keepalived).join()).not.toMatch(/corosync|pacemaker/)
-    expect(mentioned(pacemaker).join()).not.toMatch(/keepalived|vrrp/)
-    expect(planOf(pacemaker, true, { profile: 'quick' }).ids).toContain('pacemaker-stop')
-    expect(planOf(keepalived, true, { only: ['corosync-kill'] }).why['corosync-kill']).toContain(
-      'Pacemaker',
-    )
+    expect(listAllFaultIds(keepalived).join()).not.toMatch(/corosync|pacemaker/)
+    expect(listAllFaultIds(pacemaker).join()).not.toMatch(/keepalived|vrrp/)
+    expect(buildPlan(pacemaker, true, { profile: 'quick' }).ids).toContain('pacemaker-stop')
+    expect(
+      buildPlan(keepalived, true, { only: ['corosync-kill'] }).skipReasons['corosync-kill'],
+    ).toContain('Pacemaker')
   })
 
   it('require a single holder under every partition, and last until the address has moved', () => {
     const slow: Cluster = { ...pacemaker, timing: 'wide-area' }
-    const cuts = planOf(slow, true, { only: ['network'] }).specs.filter(
+    const cuts = buildPlan(slow, true, { only: ['network'] }).specs.filter(
       ({ control, id }) => !control && id !== 'rogue-virtual-ip',
     )
 
@@ -252,17 +277,17 @@ describe('the faults of a cluster', () => {
       expect(holdMs, id).toBeGreaterThan(moveMs)
     }
 
-    expect(planOf(keepalived, true).specs.filter(({ expects }) => expects.oneHolder)).toEqual([])
+    expect(buildPlan(keepalived, true).specs.filter(({ expects }) => expects.oneHolder)).toEqual([])
   })
 
   it('allow a second holder with keepalived only until a balancer that is cut off has noticed', () => {
-    const expectsOf = (cluster: Cluster, id: string) =>
-      planOf(cluster, true).specs.find((spec) => spec.id === id).expects
+    const getExpectations = (cluster: Cluster, id: string) =>
+      buildPlan(cluster, true).specs.find((spec) => spec.id === id).expects
 
     for (const id of ['control-plane-isolated', 'control-plane-deaf', 'control-plane-mute']) {
-      expect(expectsOf(example('stacked'), id), id).toEqual({})
+      expect(getExpectations(example('stacked'), id), id).toEqual({})
 
-      const { splitLimitMs, ...others } = expectsOf(keepalived, id)
+      const { splitLimitMs, ...others } = getExpectations(keepalived, id)
       expect(others, id).toEqual({})
 
       const verdictAfter = (splitMs: number) => {
@@ -271,7 +296,7 @@ describe('the faults of a cluster', () => {
           { label: 'b', fromMs: moments.brokenMs, toMs: moments.brokenMs + splitMs },
         ]
 
-        return evaluated({
+        return evaluateWith({
           virtualIp: evaluateVipHolders({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }),
         })
       }
@@ -285,17 +310,17 @@ describe('the faults of a cluster', () => {
   })
 
   it('include an outage by design only on request', () => {
-    expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain(
-      'until the revert',
-    )
-    expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain(
+    expect(
+      buildPlan(pacemaker, false, { only: ['network'] }).skipReasons['corosync-all-cut'],
+    ).toContain('until the revert')
+    expect(buildPlan(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain(
       'corosync-all-cut',
     )
   })
 
   it('include those that cut the holder off, with every manager', () => {
     for (const cluster of [keepalived, pacemaker]) {
-      expect(planOf(cluster, true).ids).toEqual(
+      expect(buildPlan(cluster, true).ids).toEqual(
         expect.arrayContaining(['holder-deaf', 'holder-without-servers']),
       )
     }
@@ -307,15 +332,15 @@ describe('the faults of a cluster', () => {
       machines: keepalived.machines.map(({ zone: _, ...machine }) => machine),
     }
 
-    expect(planOf(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(
+    expect(buildPlan(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(
       zoneless.machines.length,
     )
-    expect(planOf(keepalived, true).ids).not.toContain('machine-power')
+    expect(buildPlan(keepalived, true).ids).not.toContain('machine-power')
   })
 })
 
 it('limits the number and the length of outages if a fault can cause several', () => {
-  const verdictOf = (outages, ...failing: [number, number][]) => {
+  const evaluateOutages = (outages, ...failing: [number, number][]) => {
     const segments = failing.map(([fromMs, toMs]) => ({ fromMs, toMs, kind: 'failing' }))
     const timeline = { lanes: [{ group: 'probe', name: 'new connection', segments }] }
     const longestMs = Math.max(...failing.map(([from, to]) => to - from))
@@ -329,23 +354,23 @@ it('limits the number and the length of outages if a fault can cause several', (
       uncertaintyMs: 20,
     }
 
-    return evaluated(
+    return evaluateWith(
       { timeline, predicted: { probe: 'new connection', worstMs: 1000, formula: '', outages } },
       measured,
     )[0]
   }
 
-  expect(verdictOf(2, [0, 200], [600, 800], [5000, 5200])).toBe('pass')
-  expect(verdictOf(undefined, [0, 200], [600, 800], [5000, 5200])).toBe('fail')
-  expect(verdictOf(2, [0, 200], [2500, 2700], [5000, 5200])).toBe('fail')
-  expect(verdictOf(2, [0, 200], [3000, 4500])).toBe('fail')
+  expect(evaluateOutages(2, [0, 200], [600, 800], [5000, 5200])).toBe('pass')
+  expect(evaluateOutages(undefined, [0, 200], [600, 800], [5000, 5200])).toBe('fail')
+  expect(evaluateOutages(2, [0, 200], [2500, 2700], [5000, 5200])).toBe('fail')
+  expect(evaluateOutages(2, [0, 200], [3000, 4500])).toBe('fail')
   // The revert is at 6,000 ms. A single outage must end before it.
-  expect(verdictOf(2, [5100, 5900])).toBe('pass')
-  expect(verdictOf(2, [5500, 6100])).toBe('fail')
+  expect(evaluateOutages(2, [5100, 5900])).toBe('pass')
+  expect(evaluateOutages(2, [5500, 6100])).toBe('fail')
 })
 
 it('evaluates IPv6 by the prediction for IPv4', () => {
-  const verdictWith = (second: object) => {
+  const verdictWith = (ipv6Result: object) => {
     const result = {
       total: 100,
       voided: 0,
@@ -358,10 +383,10 @@ it('evaluates IPv6 by the prediction for IPv4', () => {
 
     const measured = [
       { ...result, probe: 'new connection' },
-      { ...result, probe: 'new connection, IPv6', ...second },
+      { ...result, probe: 'new connection, IPv6', ...ipv6Result },
     ]
 
-    return evaluated({
+    return evaluateWith({
       measured,
       predicted: { probe: 'new connection', worstMs: 1000, formula: '' },
     })

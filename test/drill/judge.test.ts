@@ -13,28 +13,28 @@ import { FakeEnvironment } from './support/fake-environment.js'
 const now = Date.parse('2030-01-01T00:00:00Z')
 const evaluate = (directory: string): Promise<EvaluatedRun> => evaluateRun(directory, { now })
 
-const verdictOf = (run: EvaluatedRun, id: string): string | undefined =>
+const getVerdict = (run: EvaluatedRun, id: string): string | undefined =>
   run.report.faults.find((fault) => fault.id === id)?.verdict
 
-const whyOf = (run: EvaluatedRun, id: string): string =>
+const describeReasons = (run: EvaluatedRun, id: string): string =>
   run.report.faults
     .find((fault) => fault.id === id)
     ?.reasons.map((reason) => reason.says)
     .join('; ') ?? ''
 
-let base: string
-let recorded: string
+let baseDir: string
+let recordedDir: string
 /** The directory after a `kill -9` during the second fault. */
-let killed: string
+let killedDir: string
 
 beforeAll(async () => {
-  base = await mkdtemp(join(tmpdir(), 'judge-'))
-  recorded = join(base, 'run')
-  killed = join(base, 'killed')
+  baseDir = await mkdtemp(join(tmpdir(), 'evaluate-run-'))
+  recordedDir = join(baseDir, 'run')
+  killedDir = join(baseDir, 'killed')
 
   const onInject = (): void => {
-    // The drill stands still during the copy, but files that are being written disappear.
-    cpSync(recorded, killed, { recursive: true, filter: (path) => !path.includes('.new-') })
+    // The drill is blocked during the copy, but files that are being written disappear.
+    cpSync(recordedDir, killedDir, { recursive: true, filter: (path) => !path.includes('.new-') })
   }
 
   await runDrill(
@@ -43,7 +43,7 @@ beforeAll(async () => {
       'quorum-lost': { outageMs: Number.POSITIVE_INFINITY },
     }),
     {
-      directory: recorded,
+      directory: recordedDir,
       quorate: '0.0.0',
       select: { only: ['proxy-kill', 'keepalived-kill'] },
       seed: 1,
@@ -56,28 +56,29 @@ beforeAll(async () => {
   )
 })
 
-afterAll(() => rm(base, { recursive: true, force: true }))
+afterAll(() => rm(baseDir, { recursive: true, force: true }))
 
 /** Copies the recorded run and changes one file of one fault. */
-const changed = async (
+const copyWithEdit = async (
   name: string,
   fault: string,
   file: string,
   change: (text: string) => string,
 ): Promise<string> => {
-  const copy = join(base, name)
-  await cp(recorded, copy, { recursive: true })
+  const copy = join(baseDir, name)
+  await cp(recordedDir, copy, { recursive: true })
 
   const path = join(copy, 'faults', fault, file)
   await writeFile(path, change(await readFile(path, 'utf8')))
   return copy
 }
 
-const proxy = '002-proxy-kill'
+const proxyFault = '002-proxy-kill'
 
-describe('judging a recorded run', () => {
+describe('evaluating a recorded run', () => {
   it('passes a complete run', async () => {
-    const run = await evaluate(recorded)
+    const run = await evaluate(recordedDir)
+
     expect(run.complete).toBe(true)
     expect(run.report.faults.map((fault) => fault.verdict)).toEqual([
       'pass',
@@ -88,7 +89,7 @@ describe('judging a recorded run', () => {
   })
 
   it('detects a write that is missing in the final data of one etcd member', async () => {
-    const copy = await changed('lost', proxy, 'final-etcd-cp-2.json', (text) => {
+    const copy = await copyWithEdit('lost', proxyFault, 'final-etcd-cp-2.json', (text) => {
       const final = JSON.parse(text) as FinalState
       const [first = ''] = Object.keys(final.items)
       delete final.items[first]
@@ -96,44 +97,47 @@ describe('judging a recorded run', () => {
     })
 
     const run = await evaluate(copy)
-    expect(verdictOf(run, 'proxy-kill')).toBe('fail')
-    expect(verdictOf(run, 'keepalived-kill')).toBe('pass')
+    expect(getVerdict(run, 'proxy-kill')).toBe('fail')
+    expect(getVerdict(run, 'keepalived-kill')).toBe('pass')
 
-    const found = run.report.faults
+    const violation = run.report.faults
       .find((fault) => fault.id === 'proxy-kill')
       ?.safety.properties.find((property) => property.verdict === 'violated')
-    expect(found?.property).toBe('acknowledged-writes-present')
-    expect(found?.witness?.operations).toHaveLength(1)
+    expect(violation?.property).toBe('acknowledged-writes-present')
+    expect(violation?.witness?.operations).toHaveLength(1)
   })
 
   it('detects a missing watch event', async () => {
-    const copy = await changed('skipped', proxy, 'watch.ndjson', (text) => {
+    const copy = await copyWithEdit('skipped', proxyFault, 'watch.ndjson', (text) => {
       const lines = text.split('\n')
       lines.splice(5, 1)
       return lines.join('\n')
     })
 
-    expect(verdictOf(await evaluate(copy), 'proxy-kill')).toBe('fail')
+    expect(getVerdict(await evaluate(copy), 'proxy-kill')).toBe('fail')
   })
 
   it('does not pass a fault without a recorded end, proof or samples', async () => {
-    const unended = await changed('unended', proxy, 'timeline.json', (text) =>
+    const withoutEnd = await copyWithEdit('unended', proxyFault, 'timeline.json', (text) =>
       text.replace('"state": "done"', '"state": "open"'),
     )
-    expect(verdictOf(await evaluate(unended), 'proxy-kill')).toBe('not-evaluated')
+    expect(getVerdict(await evaluate(withoutEnd), 'proxy-kill')).toBe('not-evaluated')
 
-    const unproven = await changed('unproven', proxy, 'timeline.json', (text) =>
+    const withoutProof = await copyWithEdit('unproven', proxyFault, 'timeline.json', (text) =>
       text.replace('"proven": true', '"proven": false'),
     )
-    expect(whyOf(await evaluate(unproven), 'proxy-kill')).toContain('was not confirmed')
-    expect(verdictOf(await evaluate(unproven), 'proxy-kill')).toBe('not-evaluated')
+    expect(describeReasons(await evaluate(withoutProof), 'proxy-kill')).toContain(
+      'was not confirmed',
+    )
+    expect(getVerdict(await evaluate(withoutProof), 'proxy-kill')).toBe('not-evaluated')
 
-    const unsampled = await changed('unsampled', proxy, 'samples.ndjson', () => '')
-    expect(verdictOf(await evaluate(unsampled), 'proxy-kill')).toBe('not-evaluated')
+    const withoutSamples = await copyWithEdit('unsampled', proxyFault, 'samples.ndjson', () => '')
+    expect(getVerdict(await evaluate(withoutSamples), 'proxy-kill')).toBe('not-evaluated')
   })
 
   it('reports a killed run as incomplete, and passes no fault that was not drilled', async () => {
-    const run = await evaluate(killed)
+    const run = await evaluate(killedDir)
+
     expect(run.complete).toBe(false)
     expect(run.notes.join()).toContain('killed')
     expect(run.report.faults.map((fault) => [fault.id, fault.verdict])).toEqual([
@@ -147,8 +151,9 @@ describe('judging a recorded run', () => {
   })
 
   it('writes reports with the same content', async () => {
-    const run = await evaluate(recorded)
-    const files = await writeReports(recorded, run.report)
+    const run = await evaluate(recordedDir)
+    const files = await writeReports(recordedDir, run.report)
+
     expect(parseReport(await readFile(files.json, 'utf8'), files.json).score).toEqual(
       run.report.score,
     )
@@ -157,11 +162,13 @@ describe('judging a recorded run', () => {
   })
 
   it('rejects missing and damaged runs', async () => {
-    await expect(evaluate(join(base, 'nowhere'))).rejects.toMatchObject({
+    await expect(evaluate(join(baseDir, 'nowhere'))).rejects.toMatchObject({
       problem: { code: 'Q6901' },
     })
 
-    const copy = await changed('damaged', proxy, 'timeline.json', (text) => text.slice(0, 50))
+    const copy = await copyWithEdit('damaged', proxyFault, 'timeline.json', (text) =>
+      text.slice(0, 50),
+    )
     await expect(evaluate(copy)).rejects.toMatchObject({ problem: { code: 'Q6902' } })
   })
 })

@@ -19,33 +19,38 @@ import { finding, kubeadmObserved } from '../kubeadm-observed.js'
 import { example } from './faults/support/examples.js'
 import { FakeEnvironment } from './support/fake-environment.js'
 
-const own = defaultCluster()
+const managedCluster = defaultCluster()
 
-const planOf = (cluster: Cluster, select: DrillSelection = {}, now: HostsState = {}) => {
+const buildPlan = (cluster: Cluster, select: DrillSelection = {}, hostsState: HostsState = {}) => {
   const { steps, leftOut, risks } = planDrill(
     cluster,
     false,
     select,
     (spec) => predictFault(spec, cluster),
     {},
-    now,
+    hostsState,
   )
 
   return {
     risks,
     ids: steps.map(({ spec }) => spec.id),
     step: (id: string) => steps.find(({ spec }) => spec.id === id),
-    why: (id: string) => leftOut.find((one) => one.id === id)?.because,
+    skipReason: (id: string) => leftOut.find((fault) => fault.id === id)?.because,
   }
 }
 
 describe('the faults on hosts', () => {
-  it('take the quorum only on request', () => {
+  it('break the quorum only on request', () => {
     const select = { only: ['proxy-kill', 'control'] }
-    expect(planOf(own, select).ids).toEqual(['no-fault', 'proxy-kill', 'probe-path-cut'])
-    expect(planOf(own, select).why('quorum-lost')).toContain('--lose-quorum')
-    expect(planOf(own, { loseQuorum: true }).ids.at(-1)).toBe('quorum-lost')
-    expect(planOf(own, { only: ['quorum-lost'] }).ids.at(-1)).toBe('quorum-lost')
+
+    expect(buildPlan(managedCluster, select).ids).toEqual([
+      'no-fault',
+      'proxy-kill',
+      'probe-path-cut',
+    ])
+    expect(buildPlan(managedCluster, select).skipReason('quorum-lost')).toContain('--lose-quorum')
+    expect(buildPlan(managedCluster, { loseQuorum: true }).ids.at(-1)).toBe('quorum-lost')
+    expect(buildPlan(managedCluster, { only: ['quorum-lost'] }).ids.at(-1)).toBe('quorum-lost')
   })
 
   it.each([
@@ -56,25 +61,27 @@ describe('the faults on hosts', () => {
     'control-plane-reboot',
     'coredns-all-kill',
   ])('include %s only if it is named', (id) => {
-    expect(planOf(own).why(id)).toContain('only if --only names it')
-    expect(planOf(own, { only: ['process', 'network'] }).ids).not.toContain(id)
-    expect(planOf(own, { only: [id] }).ids).toContain(id)
+    expect(buildPlan(managedCluster).skipReason(id)).toContain('only if --only names it')
+    expect(buildPlan(managedCluster, { only: ['process', 'network'] }).ids).not.toContain(id)
+    expect(buildPlan(managedCluster, { only: [id] }).ids).toContain(id)
   })
 
   it('spare the only balancer, the only DNS server, and machines with applications', () => {
-    expect(planOf(withoutMachines(own, ['lb-2'])).why('proxy-kill')).toContain('only one balancer')
-    expect(planOf(example('three-machines')).why('control-plane-isolated')).toContain(
-      'pods of applications',
+    expect(buildPlan(withoutMachines(managedCluster, ['lb-2'])).skipReason('proxy-kill')).toContain(
+      'only one balancer',
+    )
+    expect(buildPlan(example('three-machines')).skipReason('control-plane-isolated')).toContain(
+      'the application pods',
     )
 
-    const { why, ids } = planOf(own, {}, { dns: ['cp-1'] })
+    const { skipReason, ids } = buildPlan(managedCluster, {}, { dns: ['cp-1'] })
     for (const id of ['coredns-one-kill', 'control-plane-isolated']) {
-      expect(why(id)).toContain('DNS, which runs only on cp-1')
+      expect(skipReason(id)).toContain('DNS, which runs only on cp-1')
     }
     expect(ids).toContain('holder-isolated')
   })
 
-  it('never take a second member, even if they are named', () => {
+  it('never take down a second etcd member, even if they are named', () => {
     const only = [
       'etcd-leader-kill',
       'apiserver-freeze',
@@ -83,31 +90,31 @@ describe('the faults on hosts', () => {
       'proxy-kill',
     ]
 
-    const { ids, why } = planOf(
-      own,
+    const { ids, skipReason } = buildPlan(
+      managedCluster,
       { only },
       { failing: [{ id: 'etcd/members', evidence: 'cp-3: etcd is not running' }] },
     )
 
     expect(ids).toEqual(['no-fault', 'proxy-kill', 'probe-path-cut'])
-    expect(why('etcd-leader-kill')).toContain('cp-3: etcd is not running')
+    expect(skipReason('etcd-leader-kill')).toContain('cp-3: etcd is not running')
   })
 
   it('need their tools and a login only on the machines that they may choose', () => {
-    const { why, ids } = planOf(
+    const { skipReason, ids } = buildPlan(
       kubeadmObserved({ noLogin: 'w-2' }),
       {},
       { missingTools: { 'lb-2': ['nft'] } },
     )
 
-    expect(why('holder-isolated')).toBe('it needs the program nft, which is missing on lb-2')
-    expect(why('kubelet-stop')).toBe('quorate cannot log in to w-2')
+    expect(skipReason('holder-isolated')).toBe('it needs the command nft, which is missing on lb-2')
+    expect(skipReason('kubelet-stop')).toBe('quorate cannot log in to w-2')
     expect(ids).toContain('control-plane-isolated')
   })
 })
 
 describe('the faults of an observed cluster', () => {
-  it('need none of the files of quorate, and no program that nothing restarts', () => {
+  it('need none of the files of quorate, and no process that nothing restarts', () => {
     const only = [
       'storage',
       'etcd-leader-handover',
@@ -117,20 +124,21 @@ describe('the faults of an observed cluster', () => {
     ]
 
     expect(
-      planOf(kubeadmObserved({ balancer: { keepalived: { config: '/k' } } }), { only }).ids,
+      buildPlan(kubeadmObserved({ balancer: { keepalived: { config: '/k' } } }), { only }).ids,
     ).toEqual(['no-fault', 'probe-path-cut'])
   })
 
-  it('meet a proxy in a static pod, and never stop kubelet in its place', () => {
+  it('target a proxy in a static pod, and never stop kubelet in its place', () => {
     const cluster = kubeadmObserved({
       balancer: { proxy: { kind: 'haproxy', config: '/h', manifest: '/m', check: 'http' } },
     })
+
     expect(getProxyProcess(cluster, cluster.machines[0])).toEqual({
       program: 'haproxy',
       unit: 'kubelet.service',
       namespace: 'kube-system',
     })
-    expect(planOf(cluster, { only: ['proxy-stop', 'proxy-kill'] }).ids).toEqual([
+    expect(buildPlan(cluster, { only: ['proxy-stop', 'proxy-kill'] }).ids).toEqual([
       'no-fault',
       'proxy-kill',
       'probe-path-cut',
@@ -138,7 +146,7 @@ describe('the faults of an observed cluster', () => {
   })
 
   it('stay long enough for a slow health check', () => {
-    const { spec, planned } = planOf(kubeadmObserved()).step('apiserver-freeze') ?? {}
+    const { spec, planned } = buildPlan(kubeadmObserved()).step('apiserver-freeze') ?? {}
     expect(planned?.predicted.worstMs).toBe(30_000)
     expect(spec && planned && getMaxHoldMs(spec.holdMs, planned.predicted)).toBe(37_500)
   })
@@ -147,8 +155,11 @@ describe('the faults of an observed cluster', () => {
     const cluster = kubeadmObserved({
       findings: [finding('keepalived/no-check', 'proxy-freeze', null)],
     })
-    expect(planOf(cluster).why('proxy-freeze')).toContain('the finding keepalived/no-check')
-    expect(planOf(cluster, { only: ['proxy-freeze'] }).step('proxy-freeze')?.spec.holdMs).toBe(
+
+    expect(buildPlan(cluster).skipReason('proxy-freeze')).toContain(
+      'the finding keepalived/no-check',
+    )
+    expect(buildPlan(cluster, { only: ['proxy-freeze'] }).step('proxy-freeze')?.spec.holdMs).toBe(
       25_000,
     )
   })
@@ -157,41 +168,42 @@ describe('the faults of an observed cluster', () => {
     const cluster = kubeadmObserved({
       balancer: { otherTraffic: 'keepalived also holds 10.99.0.80' },
     })
+
     for (const id of ['proxy-kill', 'keepalived-stop', 'holder-isolated', 'vrrp-cut']) {
-      expect(planOf(cluster).why(id)).toContain('10.99.0.80')
+      expect(buildPlan(cluster).skipReason(id)).toContain('10.99.0.80')
     }
-    expect(planOf(cluster).ids).toContain('apiserver-kill')
-    expect(planOf(cluster, { only: ['proxy-kill'] }).risks).toEqual([
+    expect(buildPlan(cluster).ids).toContain('apiserver-kill')
+    expect(buildPlan(cluster, { only: ['proxy-kill'] }).risks).toEqual([
       { id: 'proxy-kill', because: expect.stringContaining('10.99.0.80') },
     ])
   })
 
-  it('spare every program of a machine that a resource manager may fence', () => {
+  it('spare every process of a machine that a resource manager may fence', () => {
     const cluster = kubeadmObserved()
-    expect(planOf(cluster).ids).toEqual(
+    expect(buildPlan(cluster).ids).toEqual(
       expect.arrayContaining(['apiserver-kill', 'etcd-leader-kill']),
     )
 
     cluster.observed.machines['cp-2'] = { resourceManager: 'Pacemaker' }
     for (const id of ['apiserver-kill', 'etcd-leader-kill']) {
-      expect(planOf(cluster).why(id)).toContain('Pacemaker runs on cp-2')
+      expect(buildPlan(cluster).skipReason(id)).toContain('Pacemaker runs on cp-2')
     }
-    expect(planOf(cluster).ids).toContain('proxy-kill')
+    expect(buildPlan(cluster).ids).toContain('proxy-kill')
   })
 
   it('take no pod out of its Service', () => {
-    const impatient = planOf(kubeadmObserved({ monitorGraceMs: 20_000 }))
+    const shortGracePlan = buildPlan(kubeadmObserved({ monitorGraceMs: 20_000 }))
     for (const id of ['workers-cut', 'apiserver-freeze', 'control-plane-isolated']) {
-      expect(impatient.why(id)).toContain('NotReady')
-      expect(planOf(kubeadmObserved()).ids).toContain(id)
+      expect(shortGracePlan.skipReason(id)).toContain('NotReady')
+      expect(buildPlan(kubeadmObserved()).ids).toContain(id)
     }
 
-    expect(impatient.why('kubelet-stop')).toContain('readiness probe')
+    expect(shortGracePlan.skipReason('kubelet-stop')).toContain('readiness probe')
   })
 
-  it('never end a program that could not start again', () => {
+  it('never stop a component that could not start again', () => {
     const findings = [{ ...finding('haproxy/cannot-bind', 'none', 0), cannotStart: true as const }]
-    const { ids } = planOf(kubeadmObserved({ findings }), {
+    const { ids } = buildPlan(kubeadmObserved({ findings }), {
       only: ['proxy-kill', 'proxy-stop', 'proxy-freeze', 'holder-reboot'],
     })
 
@@ -199,9 +211,10 @@ describe('the faults of an observed cluster', () => {
   })
 
   it('share the findings about the same kind of loss', () => {
-    const { step } = planOf(
+    const { step } = buildPlan(
       kubeadmObserved({ findings: [finding('haproxy/slow-check', 'control-plane-power', 35_000)] }),
     )
+
     expect(step('control-plane-isolated')?.planned).toMatchObject({
       predicted: { worstMs: 35_000 },
       findings: [{ rule: 'haproxy/slow-check' }],
@@ -218,13 +231,13 @@ describe('a drill on hosts', () => {
     const findings = ['apiserver-kill', 'proxy-kill'].map((fault) =>
       finding(`rule/${fault}`, fault, 1000),
     )
-    const world = new FakeEnvironment({ 'apiserver-kill': { outageMs: 100 } })
-    Object.assign(world, {
+    const environment = new FakeEnvironment({ 'apiserver-kill': { outageMs: 100 } })
+    Object.assign(environment, {
       cluster: kubeadmObserved({ findings }),
-      computer: { ...world.computer, lab: false },
+      computer: { ...environment.computer, lab: false },
     })
 
-    const result = await runDrill(world, {
+    const result = await runDrill(environment, {
       directory,
       quorate: '0.0.0',
       select: { only: ['apiserver-kill', 'proxy-kill'] },
@@ -248,7 +261,7 @@ describe('a drill on hosts', () => {
       ['proxy-kill', 'pass', undefined],
       ['probe-path-cut', 'pass', undefined],
     ])
-    expect(world.done.slice(-2)).toEqual(['cut the path', 'mend the path'])
+    expect(environment.calls.slice(-2)).toEqual(['cut the path', 'restore the path'])
 
     const files = await writeReports(directory, result.report)
     const text = renderDrillSummary(result, {

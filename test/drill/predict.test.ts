@@ -6,65 +6,75 @@ import { predict, predictFault } from '../../src/drill/predict.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
 import { example, examples } from './faults/support/examples.js'
 
-const spec = (id: string): FaultSpec => {
-  const found = faultTable.find((fault) => fault.id === id)
-  if (!found) throw new Error(`no fault ${id}`)
-  return found
+const getFault = (id: string): FaultSpec => {
+  const spec = faultTable.find((fault) => fault.id === id)
+  if (!spec) throw new Error(`no fault ${id}`)
+  return spec
 }
 
-const worst = (id: string, cluster: Cluster): number =>
-  predictFault(spec(id), cluster).headline.worstMs ?? Number.POSITIVE_INFINITY
+const predictWorstMs = (id: string, cluster: Cluster): number =>
+  predictFault(getFault(id), cluster).headline.worstMs ?? Number.POSITIVE_INFINITY
 
 const stacked: Cluster = { ...example('stacked'), timing: 'fast' }
 
 describe('predictions', () => {
   it('of the profile fast are within its documented limits', () => {
     // This includes 0.1 s for requests that were in flight.
-    expect(worst('holder-power', stacked)).toBeLessThanOrEqual(500)
-    expect(worst('keepalived-kill', stacked)).toBeLessThanOrEqual(100)
-    expect(worst('keepalived-freeze', stacked)).toBeLessThanOrEqual(800)
-    expect(worst('worker-power', stacked)).toBe(0)
-    expect(worst('no-fault', stacked)).toBe(0)
+    expect(predictWorstMs('holder-power', stacked)).toBeLessThanOrEqual(500)
+    expect(predictWorstMs('keepalived-kill', stacked)).toBeLessThanOrEqual(100)
+    expect(predictWorstMs('keepalived-freeze', stacked)).toBeLessThanOrEqual(800)
+    expect(predictWorstMs('worker-power', stacked)).toBe(0)
+    expect(predictWorstMs('no-fault', stacked)).toBe(0)
   })
 
   it('have no limit without a replacement, and for the control that must fail', () => {
-    expect(predictFault(spec('quorum-lost'), stacked).headline.worstMs).toBeNull()
+    expect(predictFault(getFault('quorum-lost'), stacked).headline.worstMs).toBeNull()
 
-    const alone: Cluster = {
+    const singleBalancer: Cluster = {
       ...stacked,
       machines: stacked.machines.filter((machine) => machine.name !== 'lb-2'),
     }
 
-    expect(predictFault(spec('holder-power'), alone).headline.worstMs).toBeNull()
+    expect(predictFault(getFault('holder-power'), singleBalancer).headline.worstMs).toBeNull()
     expect(predict('api-server-frozen', example('single')).worstMs).toBeNull()
   })
 
   it('for a combined machine include its API server and etcd', () => {
-    const together: Cluster = { ...example('three-machines'), timing: 'fast' }
-    expect(worst('holder-power', together)).toBeGreaterThan(worst('holder-power', stacked))
-    expect(worst('holder-power', together)).toBeGreaterThanOrEqual(2 * timings.fast.etcd.electionMs)
+    const combinedRoles: Cluster = { ...example('three-machines'), timing: 'fast' }
+
+    expect(predictWorstMs('holder-power', combinedRoles)).toBeGreaterThan(
+      predictWorstMs('holder-power', stacked),
+    )
+    expect(predictWorstMs('holder-power', combinedRoles)).toBeGreaterThanOrEqual(
+      2 * timings.fast.etcd.electionMs,
+    )
   })
 
-  it('apply the takeover of leases to the controllers, and contain their class', () => {
-    const { headline, budgets } = predictFault(spec('controller-manager-kill'), stacked)
+  it('include the lease takeover for the controllers, and a budget per request class', () => {
+    const { headline, budgets } = predictFault(getFault('controller-manager-kill'), stacked)
+
     expect(headline).toMatchObject({ probe: 'new connection', worstMs: 0 })
     expect(budgets['controller-manager at work']).toBeGreaterThanOrEqual(
       timings.fast.lease.durationMs,
     )
-    expect(predictFault(spec('rogue-virtual-ip'), stacked).budgets['API server directly']).toBe(0)
-    expect(predictFault(spec('control-plane-power'), stacked).budgets['Service from a pod']).toBe(
-      worst('control-plane-power', stacked),
+    expect(predictFault(getFault('rogue-virtual-ip'), stacked).budgets['API server directly']).toBe(
+      0,
     )
-    expect(predictFault(spec('apiserver-freeze'), stacked).budgets['HTTP/2 with ping']).toBeNull()
+    expect(
+      predictFault(getFault('control-plane-power'), stacked).budgets['Service from a pod'],
+    ).toBe(predictWorstMs('control-plane-power', stacked))
+    expect(
+      predictFault(getFault('apiserver-freeze'), stacked).budgets['HTTP/2 with ping'],
+    ).toBeNull()
   })
 
   it('are plain JSON with a formula, for every fault, cluster and profile', () => {
     for (const cluster of examples.values()) {
       for (const timing of timingNames) {
         for (const fault of faultTable.filter(({ requires }) => requires.isMet(cluster))) {
-          const told = predictFault(fault, { ...cluster, timing })
-          expect(JSON.parse(JSON.stringify(told))).toEqual(told)
-          expect(told.headline.formula).not.toMatch(/NaN|Infinity|undefined/)
+          const prediction = predictFault(fault, { ...cluster, timing })
+          expect(JSON.parse(JSON.stringify(prediction))).toEqual(prediction)
+          expect(prediction.headline.formula).not.toMatch(/NaN|Infinity|undefined/)
         }
       }
     }

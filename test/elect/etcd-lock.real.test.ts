@@ -15,16 +15,16 @@ const binary = etcdBinary()
 describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   let etcd: EtcdCluster
   let flags: (lock: string) => string[]
-  const open: EtcdLock[] = []
+  const openLocks: EtcdLock[] = []
   const processes: ElectorProcess[] = []
 
   /** `ttlMs` is short only where a test waits for it. */
-  const lock = async (
+  const createLock = async (
     name: string,
     { ports = etcd.members.map((member) => member.clientPort), ttlMs = 120_000 } = {},
   ): Promise<EtcdLock> => {
     const instance = randomUUID()
-    const made = new EtcdLock({
+    const lock = new EtcdLock({
       endpoints: ports.map((port) => ({ host: '127.0.0.1', port })),
       tls: await etcd.authority.identity('elector'),
       dial: dialTcp,
@@ -34,26 +34,26 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       requestMs: 30_000,
     })
 
-    open.push(made)
-    return made
+    openLocks.push(lock)
+    return lock
   }
 
-  const taken = async (one: EtcdLock): Promise<Term> => {
+  const acquire = async (lock: EtcdLock): Promise<Term> => {
     for (;;) {
-      await one.waitUntilFree(() => {}, AbortSignal.timeout(60_000))
-      const term = await one.take()
+      await lock.waitUntilFree(() => {}, AbortSignal.timeout(60_000))
+      const term = await lock.take()
       if (term) return term
     }
   }
 
-  const elector = (
+  const startElector = (
     name: string,
-    more: readonly string[],
+    extraFlags: readonly string[],
     command: readonly string[],
   ): ElectorProcess => {
-    const made = new ElectorProcess([...flags(name), ...more, '--', ...command])
-    processes.push(made)
-    return made
+    const elector = new ElectorProcess([...flags(name), ...extraFlags, '--', ...command])
+    processes.push(elector)
+    return elector
   }
 
   beforeAll(async () => {
@@ -83,53 +83,55 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   })
 
   afterAll(async () => {
-    for (const one of open) one.close()
+    for (const lock of openLocks) lock.close()
     for (const process of processes) await process.end()
     await etcd?.stop()
   })
 
   it('is taken by exactly one of several processes', async () => {
-    const all = await Promise.all(Array.from({ length: 8 }, () => lock('crowd')))
-    const terms = await Promise.all(all.map((one) => one.take()))
+    const locks = await Promise.all(Array.from({ length: 8 }, () => createLock('crowd')))
+    const terms = await Promise.all(locks.map((lock) => lock.take()))
+
     expect(terms.filter(Boolean)).toHaveLength(1)
   })
 
   it('has a token that grows with every term, and is free at once after a release', async () => {
-    const [a, b] = [await lock('given'), await lock('given')]
-    let last = 0n
-    for (let n = 0; n < 5; n++) {
-      const [one, other] = n % 2 === 0 ? [a, b] : [b, a]
-      const term = await taken(one)
-      expect(BigInt(term.token)).toBeGreaterThan(last)
+    const [a, b] = [await createLock('given'), await createLock('given')]
+    let lastToken = 0n
+    for (let i = 0; i < 5; i++) {
+      const [holder, other] = i % 2 === 0 ? [a, b] : [b, a]
+      const term = await acquire(holder)
+      expect(BigInt(term.token)).toBeGreaterThan(lastToken)
 
-      last = BigInt(term.token)
+      lastToken = BigInt(term.token)
       expect((await other.read({ deadlineMs: 30_000 }))?.token).toBe(term.token)
 
-      await one.release(term)
+      await holder.release(term)
     }
   })
 
   it('is passed on after it expires, not earlier, and is lost for a process that was suspended', async () => {
-    const [a, b] = [await lock('slept', { ttlMs: 4000 }), await lock('slept')]
-    const first = await taken(a)
-    const second = await taken(b)
-    const passedMs = second.renewedAt.monoMs - first.renewedAt.monoMs
+    const [a, b] = [await createLock('slept', { ttlMs: 4000 }), await createLock('slept')]
+    const first = await acquire(a)
+    const second = await acquire(b)
+    const elapsedMs = second.renewedAt.monoMs - first.renewedAt.monoMs
 
-    expect(passedMs).toBeGreaterThanOrEqual(first.ttlMs)
+    expect(elapsedMs).toBeGreaterThanOrEqual(first.ttlMs)
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
     expect(await b.renew(second, { deadlineMs: 30_000 })).not.toBe('lost')
   })
 
   it('counts as lost if its key was deleted, even if the lease still exists', async () => {
-    const a = await lock('deleted')
-    const term = await taken(a)
+    const a = await createLock('deleted')
+    const term = await acquire(a)
     await etcd.client(0).txn({ compare: [], success: [{ remove: '/test/deleted' }] })
+
     expect(await a.renew(term, { deadlineMs: 30_000 })).toBe('lost')
   })
 
   it('is passed on only when the holder has stopped, if somebody deleted its key', async () => {
-    const [a, b] = [await lock('removed'), await lock('removed')]
-    const term = await taken(a)
+    const [a, b] = [await createLock('removed'), await createLock('removed')]
+    const term = await acquire(a)
     const steps = []
     const waiting = b
       .waitUntilFree(() => steps.push('seen'), AbortSignal.timeout(60_000))
@@ -147,9 +149,10 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   })
 
   it('is taken at once by an elector that starts after its key was deleted, with a greater token', async () => {
-    const first = await taken(await lock('unknown'))
+    const first = await acquire(await createLock('unknown'))
     await etcd.client(0).txn({ compare: [], success: [{ remove: '/test/unknown' }] })
-    const second = await taken(await lock('unknown'))
+    const second = await acquire(await createLock('unknown'))
+
     expect(BigInt(second.token)).toBeGreaterThan(BigInt(first.token))
   })
 
@@ -157,11 +160,11 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     const proxies = await Promise.all(
       etcd.members.map((member) => CuttableProxy.to(member.clientPort)),
     )
-    const a = await lock('silent', { ports: proxies.map(({ port }) => port) })
-    const term = await taken(a)
-    const silent = proxies.find(({ port }) => a.endpoint.endsWith(`:${port}`))
+    const a = await createLock('silent', { ports: proxies.map(({ port }) => port) })
+    const term = await acquire(a)
+    const activeProxy = proxies.find(({ port }) => a.endpoint.endsWith(`:${port}`))
 
-    silent?.cut()
+    activeProxy?.cut()
     await expect(a.renew(term, { deadlineMs: 200 })).rejects.toThrow()
     expect(await a.renew(term, { deadlineMs: 30_000 })).not.toBe('lost')
 
@@ -170,21 +173,21 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   })
 
   it('returns the exit status of COMMAND and releases the lock', async () => {
-    const one = elector(
+    const elector = startElector(
       'status',
       [],
       ['sh', '-c', 'echo "$QUORATE_LOCK $QUORATE_FENCING_TOKEN"; exit 7'],
     )
 
-    let out = ''
-    one.process.stdout?.on('data', (part) => {
-      out += part
+    let stdout = ''
+    elector.process.stdout?.on('data', (part) => {
+      stdout += part
     })
 
-    expect(await one.exit).toBe(7)
-    expect(out).toMatch(/^status \d+\n$/)
+    expect(await elector.exit).toBe(7)
+    expect(stdout).toMatch(/^status \d+\n$/)
 
-    const killed = elector('status', [], ['sh', '-c', 'kill -9 $$'])
+    const killed = startElector('status', [], ['sh', '-c', 'kill -9 $$'])
     expect(await killed.exit).toBe(137)
   })
 
@@ -195,16 +198,16 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       `--on-${name}`,
       `echo $QUORATE_EVENT $QUORATE_ROLE $QUORATE_HOLDER >> ${log}`,
     ])
-    const more = ['--keep', '--identity', 'first', '--status-file', statusFile, ...hooks]
-    const one = elector('hooks', more, ['sh', '-c', 'exit 3'])
+    const extraFlags = ['--keep', '--identity', 'first', '--status-file', statusFile, ...hooks]
+    const elector = startElector('hooks', extraFlags, ['sh', '-c', 'exit 3'])
 
-    await one.until(
+    await elector.until(
       'two terms',
-      ({ said }) => said.filter(({ type }) => type === 'released').length >= 2,
+      ({ events }) => events.filter(({ type }) => type === 'released').length >= 2,
     )
-    one.process.kill('SIGTERM')
+    elector.process.kill('SIGTERM')
 
-    expect(await one.exit).toBe(0)
+    expect(await elector.exit).toBe(0)
 
     const { readFileSync } = await import('node:fs')
     expect(readFileSync(log, 'utf8').split('\n').slice(0, 3)).toEqual([
@@ -231,28 +234,32 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       [['--status-file', '/nowhere/status.json'], ['true'], 'Q7906'],
     ]
 
-    for (const [more, command, code] of cases) {
-      const one = elector('refused', more, command)
-      expect([await one.exit, /Q\d+/.exec(one.stderr)?.[0]]).toEqual([2, code])
-      expect(one.said.filter(({ type }) => type === 'elected')).toEqual([])
+    for (const [extraFlags, command, code] of cases) {
+      const elector = startElector('refused', extraFlags, command)
+      expect([await elector.exit, /Q\d+/.exec(elector.stderr)?.[0]]).toEqual([2, code])
+      expect(elector.events.filter(({ type }) => type === 'elected')).toEqual([])
     }
   })
 
   it('is given up if etcd loses its quorum', async () => {
-    const one = elector('quorum', [], ['sh', '-c', 'trap "" TERM; while :; do sleep 0.1; done'])
-    await one.until('COMMAND', ({ said }) => said.some(({ type }) => type === 'started'))
+    const elector = startElector(
+      'quorum',
+      [],
+      ['sh', '-c', 'trap "" TERM; while :; do sleep 0.1; done'],
+    )
+    await elector.until('COMMAND', ({ events }) => events.some(({ type }) => type === 'started'))
 
-    const worker = Number(one.said.find(({ type }) => type === 'started')?.pid)
+    const worker = Number(elector.events.find(({ type }) => type === 'started')?.pid)
     await etcd.kill(1)
     await etcd.kill(2)
     await expect.poll(() => isAlive(worker), { interval: 5 }).toBe(false)
 
-    await one.until('stepping down', ({ said }) =>
-      said.some(({ type, reason }) => type === 'lost' && reason === 'not renewed'),
+    await elector.until('stepping down', ({ events }) =>
+      events.some(({ type, reason }) => type === 'lost' && reason === 'not renewed'),
     )
-    expect(one.running).toBe(true)
+    expect(elector.running).toBe(true)
 
-    one.process.kill('SIGTERM')
-    expect(await one.exit).toBe(0)
+    elector.process.kill('SIGTERM')
+    expect(await elector.exit).toBe(0)
   })
 })

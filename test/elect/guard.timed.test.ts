@@ -13,7 +13,7 @@ import { neverMs } from '../never.js'
 import { isAlive, signal } from './support/family.js'
 
 /** Deadlines in this many milliseconds. */
-const within = (termMs: number, killMs = termMs + 300) => {
+const buildDeadlines = (termMs: number, killMs = termMs + 300) => {
   const now = readClock()
   return { termAt: addToInstant(now, termMs), killAt: addToInstant(now, killMs) }
 }
@@ -23,7 +23,7 @@ describe('a guard', () => {
   let directory: string
   const file = (name: string) => join(directory, name)
 
-  const pidIn = async (name: string): Promise<number> => {
+  const waitForPidFile = async (name: string): Promise<number> => {
     await expect
       .poll(() => existsSync(file(name)) && readFileSync(file(name), 'utf8').trim())
       .toMatch(/^\d+$/)
@@ -44,13 +44,17 @@ describe('a guard', () => {
   })
 
   /** The deadlines count from the start of the guard, which may take time on a busy machine. */
-  const start = async (script: string, deadlines = () => within(neverMs), graceMs = 300) => {
+  const start = async (
+    script: string,
+    deadlines = () => buildDeadlines(neverMs),
+    graceMs = 300,
+  ) => {
     guard = new Guard()
     await guard.ready
     guard.start(['sh', '-c', script], env, graceMs, deadlines())
   }
 
-  it('returns how COMMAND ended', async () => {
+  it('returns how COMMAND exited', async () => {
     await start('exit 7')
     expect(await guard.ended).toEqual({ code: 7, signal: null })
   })
@@ -58,84 +62,91 @@ describe('a guard', () => {
   it('runs COMMAND with its normal priority', async () => {
     await start(`cut -d' ' -f19 /proc/self/stat > ${file('nice')}`)
     await guard.ended
+
     expect(readFileSync(file('nice'), 'utf8').trim()).toBe(String(getPriority()))
   })
 
-  it('reports a program that does not start', async () => {
+  it('reports a command that does not start', async () => {
     guard = new Guard()
-    guard.start(['/nowhere/at-all'], env, 100, within(neverMs))
+    guard.start(['/nowhere/at-all'], env, 100, buildDeadlines(neverMs))
+
     expect((await guard.ended).code).not.toBe(0)
   })
 
   it('starts nothing if the lease has expired', async () => {
-    await start(`touch ${file('late')}`, () => within(-1))
+    await start(`touch ${file('late')}`, () => buildDeadlines(-1))
+
     expect(await guard.ended).toMatchObject({ late: true })
     expect(existsSync(file('late'))).toBe(false)
   })
 
-  it('sends SIGTERM at the deadline, and lets COMMAND end by itself', async () => {
+  it('sends SIGTERM at the deadline, and lets COMMAND exit on its own', async () => {
     await start(`trap "exit 3" TERM; echo $$ > ${file('ready')}; while :; do sleep 0.01; done`)
-    await pidIn('ready')
-    guard.feed(within(200, neverMs))
+    await waitForPidFile('ready')
+    guard.feed(buildDeadlines(200, neverMs))
+
     expect(await guard.ended).toEqual({ code: 3, signal: null })
   })
 
-  it('kills COMMAND and its children if they do not end, without another message', async () => {
+  it('kills COMMAND and its children if they do not exit, without another message', async () => {
     await start(
       `trap "" TERM; sleep 1000 & echo $! > ${file('below')}; while :; do sleep 0.01; done`,
     )
 
-    const below = await pidIn('below')
-    guard.feed(within(200, 400))
+    const childPid = await waitForPidFile('below')
+    guard.feed(buildDeadlines(200, 400))
+
     expect(await guard.ended).toEqual({ code: null, signal: 'SIGKILL' })
-    expect(isAlive(below)).toBe(false)
+    expect(isAlive(childPid)).toBe(false)
   })
 
   it('lets COMMAND continue while the lease is renewed', async () => {
     await start(
       `echo $$ > ${file('ready')}; until [ -e ${file('go')} ]; do sleep 0.05; done; exit 5`,
     )
-    await pidIn('ready')
-    guard.feed(within(3000))
-    guard.feed(within(neverMs))
+    await waitForPidFile('ready')
+    guard.feed(buildDeadlines(3000))
+    guard.feed(buildDeadlines(neverMs))
     await sleep(3500)
     writeFileSync(file('go'), '')
 
     expect(await guard.ended).toEqual({ code: 5, signal: null })
   })
 
-  it('ends processes that COMMAND left behind before it reports the end, even in another session', async () => {
+  it('terminates processes that COMMAND left behind before it reports the exit, even in another session', async () => {
     await start(
       `setsid sh -c 'trap "" TERM; echo $$ > ${file('daemon')}; while :; do sleep 0.1; done' &
       while ! [ -s ${file('daemon')} ]; do sleep 0.01; done; exit 0`,
     )
 
-    const told: string[] = []
+    const signalsSent: string[] = []
     guard.on(
       'message',
-      (message) => message.say === 'signalled' && told.push(`${message.signal} ${message.why}`),
+      (message) =>
+        message.say === 'signalled' && signalsSent.push(`${message.signal} ${message.why}`),
     )
 
-    const daemon = await pidIn('daemon')
+    const daemon = await waitForPidFile('daemon')
     expect(await guard.ended).toEqual({ code: 0, signal: null })
     expect(isAlive(daemon)).toBe(false)
-    // COMMAND itself ended without a signal.
-    expect(told).toEqual(['SIGTERM leftover', 'SIGKILL leftover'])
+    // COMMAND itself exited without a signal.
+    expect(signalsSent).toEqual(['SIGTERM leftover', 'SIGKILL leftover'])
   })
 
   it('kills COMMAND if the guard is killed', async () => {
     await start(`echo $$ > ${file('taken')}; sleep 1000 & wait`)
-    const pid = await pidIn('taken')
+    const pid = await waitForPidFile('taken')
     signal([guard.pid ?? 0], 'SIGKILL')
+
     expect(await guard.ended).toEqual({ code: null, signal: 'SIGKILL' })
     expect(isAlive(pid)).toBe(false)
   })
 
-  it('is replaced by the elector if it hangs: COMMAND ends by its deadline', async () => {
+  it('is replaced by the elector if it hangs: COMMAND stops by its deadline', async () => {
     await start(`echo $$ > ${file('hung')}; trap "" TERM; while :; do sleep 0.01; done`)
-    const pid = await pidIn('hung')
+    const pid = await waitForPidFile('hung')
     signal([guard.pid ?? 0], 'SIGSTOP')
-    guard.feed(within(100, 300))
+    guard.feed(buildDeadlines(100, 300))
 
     await expect.poll(() => isAlive(pid), { interval: 5 }).toBe(false)
     expect(await guard.ended).toEqual({ code: null, signal: 'SIGKILL' })
@@ -145,6 +156,7 @@ describe('a guard', () => {
     await start('sleep 1; exit 4')
     signal([guard.pid ?? 0], 'SIGTERM')
     signal([guard.pid ?? 0], 'SIGINT')
+
     expect(await guard.ended).toEqual({ code: 4, signal: null })
   })
 
@@ -153,7 +165,7 @@ describe('a guard', () => {
       `setsid sh -c 'echo $$ > ${file('orphan')}; while :; do sleep 0.1; done' & sleep 1000`,
     )
 
-    const orphan = await pidIn('orphan')
+    const orphan = await waitForPidFile('orphan')
     expect(findOrphanPids('guard-test')).not.toContain(orphan)
 
     // This process is the elector. It must not clean up, as if it had died at the same time.

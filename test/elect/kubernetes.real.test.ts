@@ -14,7 +14,7 @@ import { expectNeverTwo } from './support/verdict.js'
 const etcdPath = etcdBinary()
 const apiPath = apiServerBinary()
 const leases = '/apis/coordination.k8s.io/v1/namespaces/default/leases'
-const places = [0, 1, 2]
+const electorIndexes = [0, 1, 2]
 
 const round: readonly Fault[] = [
   'clean',
@@ -31,16 +31,16 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
   let etcd: EtcdCluster
   let api: ApiServer
   let kubeconfig: string
-  const open: KubernetesLock[] = []
+  const openLocks: KubernetesLock[] = []
 
   /**
-   * The deadlines of its requests follow from `ttlMs`, so it is short only where a test waits for
-   * it. From 10 s on, they are the longest.
+   * Request deadlines are derived from `ttlMs` and reach their maximum at 10 s. So `ttlMs` is short
+   * only where a test waits for the lease to expire.
    */
-  const lock = (name: string, ttlMs = 120_000): KubernetesLock => {
+  const createLock = (name: string, ttlMs = 120_000): KubernetesLock => {
     const access = readKubeconfig(kubeconfig)
     const instance = randomUUID()
-    const made = new KubernetesLock({
+    const lock = new KubernetesLock({
       ...access,
       dial: dialTcp,
       namespace: 'default',
@@ -49,16 +49,16 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
       ttlMs,
     })
 
-    open.push(made)
-    return made
+    openLocks.push(lock)
+    return lock
   }
 
-  const free = async (one: KubernetesLock): Promise<void> =>
-    one.waitUntilFree(() => {}, AbortSignal.timeout(30_000))
+  const waitUntilFree = async (lock: KubernetesLock): Promise<void> =>
+    lock.waitUntilFree(() => {}, AbortSignal.timeout(30_000))
 
-  const taken = async (one: KubernetesLock): Promise<Term> => {
-    await free(one)
-    const term = await one.take()
+  const acquire = async (lock: KubernetesLock): Promise<Term> => {
+    await waitUntilFree(lock)
+    const term = await lock.take()
     if (!term) throw new Error('not taken')
     return term
   }
@@ -70,28 +70,29 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
   }, 300_000)
 
   afterAll(async () => {
-    for (const one of open) one.close()
+    for (const lock of openLocks) lock.close()
     await api?.stop()
     await etcd?.stop()
   })
 
   it('is taken by exactly one of several processes', async () => {
-    const all = Array.from({ length: 8 }, () => lock('crowd'))
-    await Promise.all(all.map(free))
-    const terms = await Promise.all(all.map((one) => one.take()))
+    const locks = Array.from({ length: 8 }, () => createLock('crowd'))
+    await Promise.all(locks.map(waitUntilFree))
+    const terms = await Promise.all(locks.map((lock) => lock.take()))
+
     expect(terms.filter(Boolean)).toHaveLength(1)
   })
 
   it('is free at once after a release, and its token grows even after a deletion', async () => {
-    const [a, b] = [lock('given'), lock('given')]
-    const first = await taken(a)
-    let seen: Holder | undefined
+    const [a, b] = [createLock('given'), createLock('given')]
+    const first = await acquire(a)
+    let observedHolder: Holder | undefined
     const waiting = b.waitUntilFree((holder) => {
-      seen = holder ?? seen
+      observedHolder = holder ?? observedHolder
     }, AbortSignal.timeout(100_000))
 
     await a.renew(first, { deadlineMs: 30_000 })
-    await expect.poll(() => seen?.token).toBe(first.token)
+    await expect.poll(() => observedHolder?.token).toBe(first.token)
 
     await a.release()
     await waiting
@@ -105,17 +106,17 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     await api.client.delete(`${leases}/given`)
     expect(await b.renew(second, { deadlineMs: 30_000 })).toBe('lost')
 
-    const third = await taken(a)
+    const third = await acquire(a)
     expect(BigInt(third.token)).toBeGreaterThan(BigInt(second.token))
   })
 
   it('is passed on after it expires, not earlier, and is lost for a process that was suspended', async () => {
-    const [a, b] = [lock('slept', 10_000), lock('slept')]
-    const begun = performance.now()
-    const first = await taken(a)
-    const second = await taken(b)
+    const [a, b] = [createLock('slept', 10_000), createLock('slept')]
+    const startMs = performance.now()
+    const first = await acquire(a)
+    const second = await acquire(b)
 
-    expect(performance.now() - begun).toBeGreaterThanOrEqual(9950)
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(9950)
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
     expect(await b.renew(second, { deadlineMs: 30_000 })).not.toBe('lost')
 
@@ -128,27 +129,28 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     ['deleted', () => api.client.delete(`${leases}/deleted`)],
     ['emptied', () => api.client.patch(`${leases}/emptied`, { spec: { holderIdentity: '' } })],
   ])('is passed on only after its duration if somebody has %s the Lease', async (name, remove) => {
-    const [a, b] = [lock(name, 10_000), lock(name)]
-    const first = await taken(a)
-    let seen = false
-    const waiting = b.waitUntilFree(() => (seen = true), AbortSignal.timeout(60_000))
+    const [a, b] = [createLock(name, 10_000), createLock(name)]
+    const first = await acquire(a)
+    let hasSeenHolder = false
+    const waiting = b.waitUntilFree(() => (hasSeenHolder = true), AbortSignal.timeout(60_000))
 
-    await expect.poll(() => seen).toBe(true)
+    await expect.poll(() => hasSeenHolder).toBe(true)
 
-    const begun = performance.now()
+    const startMs = performance.now()
     await a.renew(first, { deadlineMs: 30_000 })
     await remove()
     await waiting
 
-    expect(performance.now() - begun).toBeGreaterThanOrEqual(9950)
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(9950)
     expect(await b.take()).toBeDefined()
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
   })
 
   it('is kept if another client adds labels to the Lease', async () => {
-    const a = lock('labelled')
-    const term = await taken(a)
+    const a = createLock('labelled')
+    const term = await acquire(a)
     await api.client.patch(`${leases}/labelled`, { metadata: { labels: { team: 'a' } } })
+
     expect(await a.renew(term, { deadlineMs: 30_000 })).not.toBe('lost')
 
     const lease = await api.client.get<{ metadata: { labels: Record<string, string> } }>(
@@ -172,23 +174,23 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
       },
     })
 
-    const a = lock('foreign')
-    const begun = performance.now()
-    await taken(a)
-    expect(performance.now() - begun).toBeGreaterThanOrEqual(2950)
+    const a = createLock('foreign')
+    const startMs = performance.now()
+    await acquire(a)
+    expect(performance.now() - startMs).toBeGreaterThanOrEqual(2950)
 
     const lease = await api.client.get<{ spec: { leaseTransitions: number } }>(`${leases}/foreign`)
     expect(lease.spec.leaseTransitions).toBe(5)
   })
 
   it('never has two active holders, whatever fails', async () => {
-    const proxies = await Promise.all(places.map(() => CuttableProxy.to(api.port)))
+    const proxies = await Promise.all(electorIndexes.map(() => CuttableProxy.to(api.port)))
     const files = await Promise.all(
-      places.map((place) => api.kubeconfig(`place-${place}`, proxies[place]?.port)),
+      electorIndexes.map((index) => api.kubeconfig(`elector-${index}`, proxies[index]?.port)),
     )
 
-    const stage = new Stage(
-      (place) => [
+    const group = new Stage(
+      (index) => [
         '--lock',
         'stage',
         '--ttl',
@@ -196,21 +198,21 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
         '--stop-timeout',
         '100ms',
         '--kubeconfig',
-        files[place] ?? '',
+        files[index] ?? '',
       ],
-      (place) => proxies[place]?.cut(),
-      (place) => proxies[place]?.heal(),
+      (index) => proxies[index]?.cut(),
+      (index) => proxies[index]?.heal(),
     )
 
     try {
-      for (const place of places) stage.start(place)
-      for (const fault of round) await stage.takeover(fault)
-      console.info(expectNeverTwo(stage))
+      for (const index of electorIndexes) group.start(index)
+      for (const fault of round) await group.takeover(fault)
+      console.info(expectNeverTwo(group))
     } finally {
-      await stage.stop()
+      await group.stop()
       for (const proxy of proxies) proxy.stop()
     }
 
-    await expect.poll(() => stage.family.filter(isAlive)).toEqual([])
+    await expect.poll(() => group.family.filter(isAlive)).toEqual([])
   })
 })

@@ -13,10 +13,10 @@ import { TestCa } from '../client/support/certificates.js'
 import { loopbackDial } from '../client/support/dial.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-renewed-'))
-const open: (() => void)[] = [() => rmSync(dir, { recursive: true, force: true })]
+const cleanups: (() => void)[] = [() => rmSync(dir, { recursive: true, force: true })]
 
 afterEach(() => {
-  for (const close of open.splice(0).reverse()) close()
+  for (const close of cleanups.splice(0).reverse()) close()
 })
 
 it('uses a renewed client certificate for the next connection, when its key was renewed, too', async () => {
@@ -30,7 +30,7 @@ it('uses a renewed client certificate for the next connection, when its key was 
   )
 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  open.push(() => server.close())
+  cleanups.push(() => server.close())
 
   const write = async (
     name: string,
@@ -54,23 +54,23 @@ it('uses a renewed client certificate for the next connection, when its key was 
     5000,
   )
 
-  open.push(() => http.close())
-  const shown = async (): Promise<string> =>
+  cleanups.push(() => http.close())
+  const getPresentedName = async (): Promise<string> =>
     String((await http.request({ method: 'GET', path: '/' })).body)
 
-  expect(await shown()).toBe('first')
+  expect(await getPresentedName()).toBe('first')
 
   await write('half', ['cert'])
-  expect(await shown()).toBe('first')
+  expect(await getPresentedName()).toBe('first')
 
   await write('second')
-  expect(await shown()).toBe('second')
+  expect(await getPresentedName()).toBe('second')
 })
 
 it('uses a renewed client certificate when the server refuses the one of an open connection', async () => {
   const ca = await TestCa.make()
   const valid = { name: 'first' }
-  const handled: string[] = []
+  const handledRequests: string[] = []
 
   const server = createServer(
     { ...(await ca.leaf('server', { ip: ['127.0.0.1'] })), ca: ca.ca, requestCert: true },
@@ -79,13 +79,13 @@ it('uses a renewed client certificate when the server refuses the one of an open
       // connection.
       const name = (request.socket as TLSSocket).getPeerCertificate().subject.CN
       response.statusCode = name === valid.name ? 200 : 401
-      if (name === valid.name) handled.push(`${request.method} ${name}`)
+      if (name === valid.name) handledRequests.push(`${request.method} ${name}`)
       response.end(name)
     },
   )
 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  open.push(() => server.close())
+  cleanups.push(() => server.close())
 
   let identity = await ca.identity('first')
   const { port } = server.address() as AddressInfo
@@ -94,7 +94,7 @@ it('uses a renewed client certificate when the server refuses the one of an open
     5000,
   )
 
-  open.push(() => http.close())
+  cleanups.push(() => http.close())
   const put = async (): Promise<number> =>
     (await http.request({ method: 'PUT', path: '/', body: {} })).status
 
@@ -103,27 +103,27 @@ it('uses a renewed client certificate when the server refuses the one of an open
   identity = await ca.identity('second')
   valid.name = 'second'
   expect(await put()).toBe(200)
-  expect(handled).toEqual(['PUT first', 'PUT second'])
+  expect(handledRequests).toEqual(['PUT first', 'PUT second'])
 
-  // Without another certificate, the answer of the server counts.
+  // Without another certificate, the server's response is returned.
   valid.name = 'third'
   expect(await put()).toBe(401)
 })
 
 it('uses a renewed token of a kubeconfig', async () => {
-  const seen: unknown[] = []
+  const authorizationHeaders: unknown[] = []
   const server = createPlainServer((request, response) => {
-    seen.push(request.headers.authorization)
+    authorizationHeaders.push(request.headers.authorization)
     response.statusCode = 404
     response.end('{}')
   })
 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  open.push(() => server.close())
+  cleanups.push(() => server.close())
 
   const { port } = server.address() as AddressInfo
   const directory = mkdtempSync(join(tmpdir(), 'quorate-token-'))
-  open.push(() => rmSync(directory, { recursive: true, force: true }))
+  cleanups.push(() => rmSync(directory, { recursive: true, force: true }))
 
   const kubeconfig = join(directory, 'config')
 
@@ -140,7 +140,7 @@ it('uses a renewed token of a kubeconfig', async () => {
 
   write('one')
   const lock = openLock({ name: 'x', kubeconfig }, createElectionCandidate(), 5000)
-  open.push(() => lock.close())
+  cleanups.push(() => lock.close())
   await lock.read({ deadlineMs: 5000 })
   write('two')
   await lock.read({ deadlineMs: 5000 })
@@ -148,5 +148,6 @@ it('uses a renewed token of a kubeconfig', async () => {
   // While the file is being replaced, the last token stays in use.
   writeFileSync(kubeconfig, '')
   await lock.read({ deadlineMs: 5000 })
-  expect(seen).toEqual(['Bearer one', 'Bearer two', 'Bearer two'])
+
+  expect(authorizationHeaders).toEqual(['Bearer one', 'Bearer two', 'Bearer two'])
 })

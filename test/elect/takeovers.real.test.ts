@@ -8,7 +8,7 @@ import { type Fault, Stage } from './support/stage.js'
 import { expectNeverTwo } from './support/verdict.js'
 
 const binary = etcdBinary()
-const places = [0, 1, 2]
+const electorIndexes = [0, 1, 2]
 
 /** Ten in a round, five rounds: 50 takeovers. */
 const round: readonly Fault[] = [
@@ -28,60 +28,60 @@ const rounds = 5
 
 describe.skipIf(!binary)('takeovers over a real etcd', () => {
   let etcd: EtcdCluster
-  let stage: Stage
+  let group: Stage
   const proxies: CuttableProxy[][] = []
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(binary ?? '', 3)
     const identity = await etcd.authority.leaf('elector')
 
-    const file = (name: string, text: string): string => {
+    const writeFile = (name: string, text: string): string => {
       writeFileSync(join(etcd.directory, name), text, { mode: 0o600 })
       return join(etcd.directory, name)
     }
 
-    const cert = file('elector.crt', identity.cert)
-    const key = file('elector.key', identity.key)
-    for (const place of places) {
-      proxies[place] = await Promise.all(
+    const cert = writeFile('elector.crt', identity.cert)
+    const key = writeFile('elector.key', identity.key)
+    for (const index of electorIndexes) {
+      proxies[index] = await Promise.all(
         etcd.members.map((member) => CuttableProxy.to(member.clientPort)),
       )
     }
 
-    stage = new Stage(
-      (place) => [
+    group = new Stage(
+      (index) => [
         ...['--lock', 'takeovers', '--ttl', '2s', '--stop-timeout', '100ms'],
         ...[
           '--etcd',
-          (proxies[place] ?? []).map(({ port }) => `https://127.0.0.1:${port}`).join(','),
+          (proxies[index] ?? []).map(({ port }) => `https://127.0.0.1:${port}`).join(','),
         ],
         ...['--cacert', join(etcd.directory, 'ca.crt'), '--cert', cert, '--key', key],
       ],
-      (place) => {
-        for (const proxy of proxies[place] ?? []) proxy.cut()
+      (index) => {
+        for (const proxy of proxies[index] ?? []) proxy.cut()
       },
-      (place) => {
-        for (const proxy of proxies[place] ?? []) proxy.heal()
+      (index) => {
+        for (const proxy of proxies[index] ?? []) proxy.heal()
       },
     )
 
-    for (const place of places) stage.start(place)
-    await stage.active()
+    for (const index of electorIndexes) group.start(index)
+    await group.active()
   })
 
   afterAll(async () => {
-    await stage?.stop()
+    await group?.stop()
     for (const proxy of proxies.flat()) proxy.stop()
     await etcd?.stop()
 
-    // A guard ends after its elector.
-    await vi.waitFor(() => expect(stage?.family.filter(isAlive)).toEqual([]), 30_000)
+    // A guard exits after its elector.
+    await vi.waitFor(() => expect(group?.family.filter(isAlive)).toEqual([]), 30_000)
   })
 
   it('never have two active holders, whatever fails', async () => {
-    for (let n = 0; n < rounds; n++) for (const fault of round) await stage.takeover(fault)
-    expect(stage.takeovers.length).toBeGreaterThanOrEqual(50)
+    for (let i = 0; i < rounds; i++) for (const fault of round) await group.takeover(fault)
+    expect(group.takeovers.length).toBeGreaterThanOrEqual(50)
 
-    console.info(expectNeverTwo(stage))
+    console.info(expectNeverTwo(group))
   })
 })

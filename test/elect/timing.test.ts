@@ -4,7 +4,7 @@ import { readClock } from '../../src/base/clock.js'
 import { addToInstant, getMsBetween, getMsUntil } from '../../src/elect/clock.js'
 import { calculateElectTiming, parseDurationMs, withRetryJitter } from '../../src/elect/timing.js'
 
-const problemOf = (work: () => unknown): string => {
+const getProblemCode = (work: () => unknown): string => {
   try {
     work()
     return 'none'
@@ -21,28 +21,29 @@ describe('the times within one lease', () => {
         fc.option(fc.double({ min: 0, max: 0.4, noNaN: true })),
         (seconds, share) => {
           const ttlMs = seconds * 1000
-          const t =
+          const timing =
             share === null
               ? calculateElectTiming(ttlMs)
               : calculateElectTiming(ttlMs, Math.floor(ttlMs * share))
-          expect(t.renewEveryMs + t.attemptMs).toBeLessThan(t.termMs)
-          expect(t.renewEveryMs + 1.5 * t.attemptMs).toBeLessThan(t.termMs)
-          expect(t.termMs).toBeLessThanOrEqual(t.killMs)
-          expect(t.killMs - t.termMs).toBeCloseTo(t.graceMs)
+
+          expect(timing.renewEveryMs + timing.attemptMs).toBeLessThan(timing.termMs)
+          expect(timing.renewEveryMs + 1.5 * timing.attemptMs).toBeLessThan(timing.termMs)
+          expect(timing.termMs).toBeLessThanOrEqual(timing.killMs)
+          expect(timing.killMs - timing.termMs).toBeCloseTo(timing.graceMs)
           // The clocks of two machines differ by less than 0.1 %. The margin allows for that, plus
           // time to kill.
-          expect(t.ttlMs - t.killMs).toBeGreaterThanOrEqual(Math.max(100, ttlMs / 1000))
+          expect(timing.ttlMs - timing.killMs).toBeGreaterThanOrEqual(Math.max(100, ttlMs / 1000))
         },
       ),
     )
   })
 
   it('are rejected if there is not enough time', () => {
-    expect(problemOf(() => calculateElectTiming(500))).toBe('Q7902')
-    expect(problemOf(() => calculateElectTiming(1500))).toBe('Q7902')
-    expect(problemOf(() => calculateElectTiming(7_200_000))).toBe('Q7902')
-    expect(problemOf(() => calculateElectTiming(5000, 2001))).toBe('Q7902')
-    expect(problemOf(() => calculateElectTiming(5000, -1))).toBe('Q7902')
+    expect(getProblemCode(() => calculateElectTiming(500))).toBe('Q7902')
+    expect(getProblemCode(() => calculateElectTiming(1500))).toBe('Q7902')
+    expect(getProblemCode(() => calculateElectTiming(7_200_000))).toBe('Q7902')
+    expect(getProblemCode(() => calculateElectTiming(5000, 2001))).toBe('Q7902')
+    expect(getProblemCode(() => calculateElectTiming(5000, -1))).toBe('Q7902')
     expect(calculateElectTiming(5000, 2000).termMs).toBe(2500)
   })
 
@@ -51,7 +52,7 @@ describe('the times within one lease', () => {
       ['5s', '5', '1500ms', '0.5s', '1m', '1h'].map((text) => parseDurationMs(text, '--ttl')),
     ).toEqual([5000, 5000, 1500, 500, 60_000, 3_600_000])
     for (const text of ['', 's', '5 s', '-5s', '5d', '1e3']) {
-      expect(problemOf(() => parseDurationMs(text, '--ttl'))).toBe('Q7902')
+      expect(getProblemCode(() => parseDurationMs(text, '--ttl'))).toBe('Q7902')
     }
   })
 
@@ -69,7 +70,7 @@ describe('the times within one lease', () => {
 describe('the clock', () => {
   it('advances and is the same for all processes of a machine', async () => {
     const from = readClock()
-    await new Promise((done) => setTimeout(done, 60))
+    await new Promise((resolve) => setTimeout(resolve, 60))
 
     const to = readClock()
     expect(getMsBetween(from, to)).toBeGreaterThanOrEqual(55)
@@ -79,9 +80,10 @@ describe('the clock', () => {
 
   it('uses the reading that advanced more, because the lease of a suspended machine expires', () => {
     const from = { monoMs: 1000, bootMs: 5000 }
-    const slept = { monoMs: 1010, bootMs: 65_000 }
-    expect(getMsBetween(from, slept)).toBe(60_000)
-    expect(getMsUntil(addToInstant(from, 5000), slept)).toBeLessThan(0)
+    const afterSuspend = { monoMs: 1010, bootMs: 65_000 }
+
+    expect(getMsBetween(from, afterSuspend)).toBe(60_000)
+    expect(getMsUntil(addToInstant(from, 5000), afterSuspend)).toBeLessThan(0)
     expect(getMsUntil(addToInstant(from, 5000), { monoMs: 9000, bootMs: 5000 })).toBeLessThan(0)
   })
 })

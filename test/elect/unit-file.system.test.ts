@@ -6,10 +6,10 @@ import { describe, expect, it } from 'vitest'
 
 const root = resolve(import.meta.dirname, '../..')
 const text = readFileSync(join(root, 'examples/elect.service'), 'utf8')
-const systemd = spawnSync('systemd-analyze', ['--version']).status === 0
+const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
 
 describe('the example unit', () => {
-  it.skipIf(!systemd)('is valid for systemd, without warnings', () => {
+  it.skipIf(!hasSystemd)('is valid for systemd, without warnings', () => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-unit-'))
     try {
       const file = join(directory, 'report-daemon.service')
@@ -23,6 +23,7 @@ describe('the example unit', () => {
       const run = spawnSync('systemd-analyze', ['verify', '--recursive-errors=no', file], {
         encoding: 'utf8',
       })
+
       expect(run.stderr.split('\n').filter((line) => line.includes('report-daemon'))).toEqual([])
     } finally {
       rmSync(directory, { recursive: true, force: true })

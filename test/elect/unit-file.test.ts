@@ -9,10 +9,11 @@ const text = readFileSync(join(root, 'examples/elect.service'), 'utf8')
 
 describe('the example unit', () => {
   it('uses existing flags', () => {
-    const [ours = ''] = text.slice(text.indexOf('ExecStart=')).split(' -- ')
-    const known = (elect.flags ?? []).map(longFlag)
-    const used = [...ours.matchAll(/ (--[a-z-]+) /g)].map((match) => match[1] ?? '')
-    expect(used.length).toBeGreaterThan(5)
-    expect(used.filter((flag) => !known.includes(flag))).toEqual([])
+    const [electCommand = ''] = text.slice(text.indexOf('ExecStart=')).split(' -- ')
+    const knownFlags = (elect.flags ?? []).map(longFlag)
+    const usedFlags = [...electCommand.matchAll(/ (--[a-z-]+) /g)].map((match) => match[1] ?? '')
+
+    expect(usedFlags.length).toBeGreaterThan(5)
+    expect(usedFlags.filter((flag) => !knownFlags.includes(flag))).toEqual([])
   })
 })

@@ -2,13 +2,13 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 
-/** Starts the program in CHROMIUM, or else the first Chromium on PATH. */
+/** Starts the binary in CHROMIUM, or else the first Chromium on PATH. */
 export const startBrowser = (): Promise<Browser> => {
   const directories = (process.env.PATH ?? '').split(delimiter)
-  const places = ['chromium', 'chromium-browser', 'google-chrome'].flatMap((name) =>
+  const candidatePaths = ['chromium', 'chromium-browser', 'google-chrome'].flatMap((name) =>
     directories.map((directory) => join(directory, name)),
   )
-  const executablePath = process.env.CHROMIUM ?? places.find((path) => existsSync(path))
+  const executablePath = process.env.CHROMIUM ?? candidatePaths.find((path) => existsSync(path))
   if (executablePath === undefined) {
     throw new Error(
       'Chromium is missing: run apt-get install chromium, or set CHROMIUM to its path',
@@ -26,7 +26,7 @@ export const startBrowser = (): Promise<Browser> => {
   return chromium.launch({ executablePath, args })
 }
 
-/** Opens a page, and records its requests and everything that the browser complains about. */
+/** Opens a page, and records its requests, console messages and errors. */
 export const openPage = async (
   browser: Browser,
   url: string,
@@ -51,4 +51,4 @@ export const openPage = async (
 export const drawnWith = (page: Page, attribute: string): Promise<(string | null)[]> =>
   page
     .locator(`svg.map [${attribute}]`)
-    .evaluateAll((all) => all.map((one) => one.getAttribute('data-machine')))
+    .evaluateAll((elements) => elements.map((element) => element.getAttribute('data-machine')))

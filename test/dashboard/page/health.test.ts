@@ -5,13 +5,13 @@ import { buildClusterDrawing } from '../../../src/dashboard/page/tiles.js'
 import type { Snapshot } from '../../../src/model/snapshot.js'
 import { sampleSnapshot } from './views.js'
 
-const changed = (change: (snapshot: Snapshot) => unknown): Snapshot => {
+const buildSnapshot = (change: (snapshot: Snapshot) => unknown): Snapshot => {
   const snapshot = sampleSnapshot()
   change(snapshot)
   return snapshot
 }
 
-describe('the answer of the page', () => {
+describe('the health summary', () => {
   it.each([
     ['a healthy cluster', sampleSnapshot(), 'Redundant', undefined],
     ['a lost worker', sampleSnapshot({ down: ['w-1'] }), 'Needs attention', 'quorate up prod.yaml'],
@@ -24,34 +24,42 @@ describe('the answer of the page', () => {
     ],
     [
       'two holders, before a check fails',
-      changed((one) => one.virtualIp?.holders.push('lb-2')),
+      buildSnapshot((snapshot) => snapshot.virtualIp?.holders.push('lb-2')),
       'Failing',
       'quorate check prod.yaml',
     ],
     ['old data', sampleSnapshot({ ageMs: 700_000 }), 'Stale', 'quorate check prod.yaml'],
-    ['a layer that was never seen', changed((one) => one.layers.pop()), 'Unknown', undefined],
-  ])('for %s', (_, snapshot, word, remedy) => {
-    const response = summarizeHealth(snapshot, { nowMs: Date.now(), lost: false })
-    expect([response.word, response.hint]).toEqual([word, remedy])
+    [
+      'a layer that was never seen',
+      buildSnapshot((snapshot) => snapshot.layers.pop()),
+      'Unknown',
+      undefined,
+    ],
+  ])('for %s', (_, snapshot, word, hint) => {
+    const health = summarizeHealth(snapshot, { nowMs: Date.now(), lost: false })
+    expect([health.word, health.hint]).toEqual([word, hint])
   })
 })
 
 it.each([
   ['bad', ['lb-2']],
   ['open', []],
-])('marks a balancer whose proxy is not seen as %s, although SSH worked lately', (mark, silent) => {
-  const snapshot = changed(({ machines, virtualIp }) => {
-    delete machines[1]?.proxy
-    virtualIp?.silent.push(...silent)
-  })
-  const { tiles } = buildClusterDrawing(snapshot, { nowMs: Date.now(), lost: false })
+])(
+  'marks a balancer with an unobserved proxy as %s, although SSH worked recently',
+  (mark, unreachable) => {
+    const snapshot = buildSnapshot(({ machines, virtualIp }) => {
+      delete machines[1]?.proxy
+      virtualIp?.silent.push(...unreachable)
+    })
+    const { tiles } = buildClusterDrawing(snapshot, { nowMs: Date.now(), lost: false })
 
-  expect(
-    tiles.filter((tile) => tile.mark !== 'good').map((tile) => [tile.name, tile.mark]),
-  ).toEqual([['lb-2', mark]])
-})
+    expect(
+      tiles.filter((tile) => tile.mark !== 'good').map((tile) => [tile.name, tile.mark]),
+    ).toEqual([['lb-2', mark]])
+  },
+)
 
-describe('the commands in a remedy', () => {
+describe('the commands in a hint', () => {
   it.each([
     ['quorate up ./prod.yaml', ['quorate up ./prod.yaml']],
     ['quorate ssh lb-1 -- "cut -d, -f1; true"', ['quorate ssh lb-1 -- "cut -d, -f1; true"']],
@@ -62,9 +70,7 @@ describe('the commands in a remedy', () => {
     ],
     ['quorate only observes this cluster, so repair it with your own tools', []],
     ['wait until quorate has ended', []],
-  ])('%s', (remedy, commands) => {
-    expect(splitHint(remedy).flatMap((part) => (part.isCommand ? [part.text] : []))).toEqual(
-      commands,
-    )
+  ])('%s', (hint, commands) => {
+    expect(splitHint(hint).flatMap((part) => (part.isCommand ? [part.text] : []))).toEqual(commands)
   })
 })

@@ -16,9 +16,9 @@ beforeAll(async () => {
 
 afterAll(() => browser?.close())
 
-/** The real server and page, with given views. */
-const open = async (first: Partial<View>) => {
-  let view = { snapshot: sampleSnapshot(), reports: sampleReports(), ...first }
+/** Starts the real server with a fake view source, and opens the page. */
+const openDashboard = async (initialView: Partial<View>) => {
+  let view = { snapshot: sampleSnapshot(), reports: sampleReports(), ...initialView }
   const changes = new EventTarget()
 
   const listen = (listener: () => void) => {
@@ -27,9 +27,9 @@ const open = async (first: Partial<View>) => {
   }
 
   const server = await serveDashboard({ source: { current: () => view, listen }, port: 0 })
-  const opened = await openPage(browser, server.url)
+  const tab = await openPage(browser, server.url)
   onTestFinished(async () => {
-    await opened.page.close()
+    await tab.page.close()
     await server.close()
   })
 
@@ -38,11 +38,11 @@ const open = async (first: Partial<View>) => {
     changes.dispatchEvent(new Event('change'))
   }
 
-  return { ...opened, server, show, headline: () => opened.page.locator('h1').textContent() }
+  return { ...tab, server, show, headline: () => tab.page.locator('h1').textContent() }
 }
 
-it('follows a failure, and the keyboard copies the remedy', async () => {
-  const { page, show, headline, complaints } = await open({})
+it('follows a failure, and the keyboard copies the hint', async () => {
+  const { page, show, headline, complaints } = await openDashboard({})
   expect(await headline()).toBe('prod is redundant')
   expect(await drawnWith(page, 'data-holds')).toEqual(['lb-1'])
 
@@ -61,14 +61,26 @@ it('follows a failure, and the keyboard copies the remedy', async () => {
 
 it('shows text from the cluster as text, and requests nothing else', async () => {
   const text = `"'></title></text></svg><img id="made" src="made"><script>document.body.id="made"</script>\u202E`
-  const kept = ['roles', 'layer', 'verdict', 'state', 'level', 'kind', 'at', 'startedAt', 'lastAt']
+  const enumAndTimeKeys = [
+    'roles',
+    'layer',
+    'verdict',
+    'state',
+    'level',
+    'kind',
+    'at',
+    'startedAt',
+    'lastAt',
+  ]
 
   const poison = (value: unknown, key = ''): unknown => {
-    if (typeof value === 'string') return kept.includes(key) ? value : `${text}${value}`
-    if (Array.isArray(value)) return value.map((one) => poison(one, key))
+    if (typeof value === 'string') return enumAndTimeKeys.includes(key) ? value : `${text}${value}`
+    if (Array.isArray(value)) return value.map((item) => poison(item, key))
 
     return value && typeof value === 'object'
-      ? Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)]))
+      ? Object.fromEntries(
+          Object.entries(value).map(([field, item]) => [field, poison(item, field)]),
+        )
       : value
   }
 
@@ -76,7 +88,7 @@ it('shows text from the cluster as text, and requests nothing else', async () =>
     ...sampleSnapshot({ workers: 12, down: ['w-1'] }),
     troubles: ['the file has an error'],
   }
-  const { page, server, requests, complaints } = await open(
+  const { page, server, requests, complaints } = await openDashboard(
     poison({ snapshot, activity: sampleDrill(), reports: sampleReports() }) as View,
   )
 
@@ -98,8 +110,8 @@ it('shows text from the cluster as text, and requests nothing else', async () =>
   await expect.poll(() => page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 })
 
-it('marks data that becomes stale without a new view, and a server that has ended', async () => {
-  const { page, show, server, headline } = await open({
+it('marks data that becomes stale without a new view, and a server that has stopped', async () => {
+  const { page, show, server, headline } = await openDashboard({
     snapshot: sampleSnapshot({ ageMs: 598_000 }),
   })
   await expect.poll(headline).toBe('The state of prod is not known')
@@ -118,7 +130,7 @@ it('marks data that becomes stale without a new view, and a server that has ende
 it.each([2, 95])(
   'fits narrow and wide windows with %i workers, and no machine covers another',
   async (workers) => {
-    const { page } = await open({
+    const { page } = await openDashboard({
       snapshot: sampleSnapshot({ workers, down: ['cp-2', 'w-2'] }),
       activity: sampleDrill(),
     })
@@ -136,17 +148,19 @@ it.each([2, 95])(
 
       const boxes = await page
         .locator('[data-machine]')
-        .evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()))
+        .evaluateAll((elements) =>
+          elements.map((element) => element.getBoundingClientRect().toJSON()),
+        )
       expect(boxes).toHaveLength(workers + 5)
 
-      const covering = boxes.filter((a) =>
+      const overlapping = boxes.filter((a) =>
         boxes.some(
           (b) =>
             a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom,
         ),
       )
 
-      expect(covering).toEqual([])
+      expect(overlapping).toEqual([])
     }
   },
 )

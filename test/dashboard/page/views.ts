@@ -9,52 +9,72 @@ import type { Activity, ReportLink } from '../../../src/model/view.js'
 
 const dayMs = 86_400_000
 const version = 'v1.37.3'
-const iso = (agoMs: number): string => new Date(Date.now() - agoMs).toISOString()
+const toIsoTimeAgo = (agoMs: number): string => new Date(Date.now() - agoMs).toISOString()
 
-interface Desired {
+interface SnapshotOptions {
   workers?: number
   /** Machines without power. */
   down?: string[]
-  /** How long ago everything was seen. After ten minutes it is stale. */
+  /** How long ago everything was observed. After ten minutes it is stale. */
   ageMs?: number
 }
 
 /** Two balancers, three control planes and some workers in three zones. */
-export const sampleSnapshot = ({ workers = 2, down = [], ageMs = 0 }: Desired = {}): Snapshot => {
+export const sampleSnapshot = ({
+  workers = 2,
+  down = [],
+  ageMs = 0,
+}: SnapshotOptions = {}): Snapshot => {
   const atMs = Date.now() - ageMs
-  const seen = { atMs, staleAtMs: atMs + 600_000 }
-  const up = (name: string): boolean => !down.includes(name)
-  const numbered = (prefix: string, count: number): string[] =>
+  const freshness = { atMs, staleAtMs: atMs + 600_000 }
+  const isUp = (name: string): boolean => !down.includes(name)
+  const buildNames = (prefix: string, count: number): string[] =>
     Array.from({ length: count }, (_, i) => `${prefix}-${i + 1}`)
 
-  const [balancers, servers] = [numbered('lb', 2), numbered('cp', 3)]
+  const [balancers, servers] = [buildNames('lb', 2), buildNames('cp', 3)]
 
-  const machine = (name: string, i: number, first: number, roles: Role[]): WatchedMachine => ({
+  const buildMachine = (
+    name: string,
+    i: number,
+    firstOctet: number,
+    roles: Role[],
+  ): WatchedMachine => ({
     name,
-    address: `10.99.0.${first + i}`,
+    address: `10.99.0.${firstOctet + i}`,
     zone: 'abc'.charAt(i % 3),
     roles,
-    ssh: { ...seen, reachable: up(name), ...(up(name) ? {} : { reason: 'no answer within 3 s' }) },
+    ssh: {
+      ...freshness,
+      reachable: isUp(name),
+      ...(isUp(name) ? {} : { reason: 'no answer within 3 s' }),
+    },
     ...(roles.includes('balancer')
       ? {
           proxy: {
-            ...seen,
-            running: up(name),
+            ...freshness,
+            running: isUp(name),
             standby: 'ready',
-            backends: servers.map((server) => ({ machine: server, up: up(server) })),
+            backends: servers.map((server) => ({ machine: server, up: isUp(server) })),
           },
         }
-      : { node: { ...seen, ready: up(name), version, cordoned: false } }),
+      : { node: { ...freshness, ready: isUp(name), version, cordoned: false } }),
   })
 
-  const leader = servers.find(up)
+  const leader = servers.find(isUp)
 
-  const layer = (name: LayerName, all: string[], needed: number) => {
-    const serving = all.filter(up).length
-    return { ...seen, layer: name, total: all.length, serving, needed, survives: serving - needed }
+  const buildLayer = (name: LayerName, names: string[], needed: number) => {
+    const serving = names.filter(isUp).length
+    return {
+      ...freshness,
+      layer: name,
+      total: names.length,
+      serving,
+      needed,
+      survives: serving - needed,
+    }
   }
 
-  const responding: WatchedCheck = {
+  const passingCheck: WatchedCheck = {
     id: 'machines/respond',
     claim: 'every machine in the file responds',
     verdict: 'True',
@@ -81,41 +101,41 @@ export const sampleSnapshot = ({ workers = 2, down = [], ageMs = 0 }: Desired = 
       observed: false,
     },
     machines: [
-      ...balancers.map((name, i) => machine(name, i, 11, ['balancer'])),
+      ...balancers.map((name, i) => buildMachine(name, i, 11, ['balancer'])),
       ...servers.map(
         (name, i): WatchedMachine => ({
-          ...machine(name, i, 21, ['control-plane', 'etcd']),
-          apiServer: { ...seen, ready: up(name), version },
+          ...buildMachine(name, i, 21, ['control-plane', 'etcd']),
+          apiServer: { ...freshness, ready: isUp(name), version },
           etcd: {
-            ...seen,
-            state: name === leader ? 'leader' : up(name) ? 'follower' : 'down',
+            ...freshness,
+            state: name === leader ? 'leader' : isUp(name) ? 'follower' : 'down',
             version: '3.6.5',
           },
         }),
       ),
-      ...numbered('w', workers).map((name, i) => machine(name, i, 31, ['worker'])),
+      ...buildNames('w', workers).map((name, i) => buildMachine(name, i, 31, ['worker'])),
     ],
     virtualIp: {
-      ...seen,
+      ...freshness,
       address: '10.99.0.10',
-      holders: balancers.filter(up).slice(0, 1),
-      silent: balancers.filter((balancer) => !up(balancer)),
+      holders: balancers.filter(isUp).slice(0, 1),
+      silent: balancers.filter((balancer) => !isUp(balancer)),
     },
-    endpoint: { ...seen, ready: true, latencyMs: 4 },
+    endpoint: { ...freshness, ready: true, latencyMs: 4 },
     leases: {
-      ...seen,
+      ...freshness,
       items: [
         { name: 'kube-controller-manager', holder: 'cp-3', transitions: 1 },
         { name: 'kube-scheduler', holder: 'cp-1', transitions: 1 },
       ],
     },
     layers: [
-      layer('etcd', servers, 2),
-      layer('api-server', servers, 1),
-      layer('balancer', balancers, 1),
+      buildLayer('etcd', servers, 2),
+      buildLayer('api-server', servers, 1),
+      buildLayer('balancer', balancers, 1),
     ],
     checks: {
-      ...seen,
+      ...freshness,
       items: [
         {
           id: 'etcd/leader',
@@ -123,11 +143,11 @@ export const sampleSnapshot = ({ workers = 2, down = [], ageMs = 0 }: Desired = 
           verdict: 'True',
           evidence: `${leader} leads in term 4`,
         },
-        down.length === 0 ? responding : { ...responding, ...failure },
+        down.length === 0 ? passingCheck : { ...passingCheck, ...failure },
       ],
     },
     due: {
-      ...seen,
+      ...freshness,
       items: [
         {
           kind: 'certificate',
@@ -144,7 +164,7 @@ export const sampleSnapshot = ({ workers = 2, down = [], ageMs = 0 }: Desired = 
         },
       ],
     },
-    drift: { ...seen, steps: 0, edits: 0, first: [] },
+    drift: { ...freshness, steps: 0, edits: 0, first: [] },
     troubles: [],
   }
 }
@@ -153,12 +173,14 @@ export const sampleDrill = (): Activity => ({
   run: 'run-1',
   verb: 'drill',
   state: 'running',
-  startedAt: iso(130_000),
-  lastAt: iso(0),
+  startedAt: toIsoTimeAgo(130_000),
+  lastAt: toIsoTimeAgo(0),
   done: 3,
   total: 7,
   running: [],
-  log: [{ at: iso(9000), level: 'warning', text: 'The computer is busy', machine: 'cp-1' }],
+  log: [
+    { at: toIsoTimeAgo(9000), level: 'warning', text: 'The computer is busy', machine: 'cp-1' },
+  ],
   fault: {
     title: 'Power loss of the virtual IP holder',
     victims: ['lb-1'],
@@ -180,7 +202,7 @@ export const sampleDrill = (): Activity => ({
     { name: 'writes', requests: 392, failed: 0, longestMs: 0 },
   ],
   requests: Array.from({ length: 90 }, (_, i) => ({
-    at: iso((90 - i) * 1000),
+    at: toIsoTimeAgo((90 - i) * 1000),
     requests: 20,
     failed: i % 40 === 39 ? 4 : 0,
     slowMs: 9 + ((i * 7) % 5),
@@ -188,6 +210,6 @@ export const sampleDrill = (): Activity => ({
 })
 
 export const sampleReports = (): ReportLink[] => [
-  { id: 'second', startedAt: iso(3 * dayMs), passed: 7, failed: 0, notEvaluated: 0 },
-  { id: 'first', startedAt: iso(33 * dayMs), passed: 6, failed: 1, notEvaluated: 0 },
+  { id: 'second', startedAt: toIsoTimeAgo(3 * dayMs), passed: 7, failed: 0, notEvaluated: 0 },
+  { id: 'first', startedAt: toIsoTimeAgo(33 * dayMs), passed: 6, failed: 1, notEvaluated: 0 },
 ]

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { packageFile } from '../../../src/package.js'
 
 /**
- * The functions for control groups, with plain files in the formats of the kernel.
+ * Tests the cgroup shell functions against plain files in the kernel's formats.
  * test/e2e/drill.test.ts uses real groups.
  */
 
@@ -26,7 +26,7 @@ afterEach(() => rmSync(dir, { recursive: true }))
 const sh = (script: string) =>
   spawnSync('sh', ['-c', `. ./cgroups.sh; cgroups=.; ${script}`], { cwd: dir, encoding: 'utf8' })
 
-const limit = () => sh(`group_of() { group=${pod}/container; }; limit_processor etcd 250`).status
+const limitCpu = () => sh(`group_of() { group=${pod}/container; }; limit_processor etcd 250`).status
 
 it.each([
   {
@@ -49,9 +49,10 @@ it.each([
     for (const [name, text] of Object.entries({ ...files, [`${pod}/${file}`]: before })) {
       writeFileSync(join(dir, name), `${text}\n`)
     }
-    const value = () => readFileSync(join(dir, pod, file), 'utf8').trim()
-    expect([limit(), value(), sh('limits_are_gone').status]).toEqual([0, limited, 1])
-    expect([sh('remove_limits && remove_limits && limits_are_gone').status, value()]).toEqual([
+    const readLimit = () => readFileSync(join(dir, pod, file), 'utf8').trim()
+
+    expect([limitCpu(), readLimit(), sh('limits_are_gone').status]).toEqual([0, limited, 1])
+    expect([sh('remove_limits && remove_limits && limits_are_gone').status, readLimit()]).toEqual([
       0,
       before,
     ])
@@ -70,11 +71,13 @@ it.each([
 ])('tells from %j whether the writes to disk 8:0 are still limited', (text, status) => {
   writeFileSync(join(dir, 'io'), `${text}\n`)
   writeFileSync(join(dir, 'limits'), 'io 8:0 0\n')
+
   expect(sh('limits_are_gone').status).toBe(status)
 })
 
-it('refuses to limit a program that is in no pod', () => {
+it('refuses to limit a process that is in no pod', () => {
   const { status, stderr } = sh('pids() { echo $$; }; limit_processor etcd 250')
+
   expect([status, stderr]).toEqual([
     1,
     expect.stringContaining('etcd is not in a control group of its own pod'),

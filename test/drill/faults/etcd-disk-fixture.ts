@@ -11,9 +11,9 @@ import { example } from './support/examples.js'
 const cluster = example('stacked')
 export let dir = ''
 
-export const makeImage = async (keepFree: number): Promise<string> => {
-  const own = `image=${dir}/image data_dir=${dir}/data room_mib=8`
-  const script = `keep_free_percent=${keepFree}; . ./etcd-disk.sh; ${own}; make_image`
+export const makeImage = async (keepFreePercent: number): Promise<string> => {
+  const variables = `image=${dir}/image data_dir=${dir}/data room_mib=8`
+  const script = `keep_free_percent=${keepFreePercent}; . ./etcd-disk.sh; ${variables}; make_image`
   const { exit, stderr } = await runProcess(['env', '-C', dir, 'sh', '-c', script], {
     allowFailure: true,
     timeoutMs: 20_000,

@@ -6,8 +6,9 @@ import { dir, makeImage, newDirectoryForEachTest } from './etcd-disk-fixture.js'
 
 newDirectoryForEachTest()
 
-it('takes the whole space of the disk for a fault at once, with room for the store', async () => {
+it('preallocates the whole disk image, with room for the etcd database', async () => {
   expect(await makeImage(0)).toBe('0')
+
   const { size, blocks } = statSync(join(dir, 'image'))
   expect(size).toBeGreaterThanOrEqual(11 * 1024 ** 2)
   expect(blocks * 512).toBeGreaterThanOrEqual(size)
@@ -16,8 +17,8 @@ it('takes the whole space of the disk for a fault at once, with room for the sto
 it.runIf(process.getuid() === 0)(
   'moves the data back without losing the writes of a member whose container was just starting',
   async () => {
-    // The container has its mounts already, and runs its program a second later. That confirms each
-    // write in a file outside.
+    // The container already has its mounts and starts its process a second later. The process
+    // confirms each write in a file outside the data directory.
     const member = `sleep 1; exec ${dir}/etcd -c "while :; do echo x >> data/member/snap/db; echo x >> confirmed; sleep 0.05; done"`
     const script = `keep_free_percent=0; . ./etcd-disk.sh
 image=${dir}/image data_dir=${dir}/data mounted=${dir}/mounted manifest=${dir}/none room_mib=8
@@ -30,8 +31,8 @@ from_image || exit
 sleep 2
 echo "$(($(wc -l < confirmed) > $(wc -l < data/member/snap/db))) $(pids etcd)"`
 
-    const alone = ['unshare', '--mount', '--net', '--pid', '--fork', '--mount-proc'] as const
-    const { stdout } = await runProcess([...alone, 'env', '-C', dir, 'sh', '-c', script], {
+    const unshareArgs = ['unshare', '--mount', '--net', '--pid', '--fork', '--mount-proc'] as const
+    const { stdout } = await runProcess([...unshareArgs, 'env', '-C', dir, 'sh', '-c', script], {
       timeoutMs: 100_000,
     })
 

@@ -15,7 +15,7 @@ import { runProcess } from '../../../src/machine/process.js'
 import { balancers, type Cluster, etcdMachines, workers } from '../../../src/model/cluster.js'
 import { example, examples, serversOf } from './support/examples.js'
 
-const rolesOf = (cluster: Cluster): Roles => ({
+const buildRoles = (cluster: Cluster): Roles => ({
   ...(etcdMachines(cluster)[0] ? { etcdLeader: etcdMachines(cluster)[0]?.name ?? '' } : {}),
   ...(balancers(cluster)[0] ? { virtualIpHolder: balancers(cluster)[0]?.name ?? '' } : {}),
   controllerManager: serversOf(cluster)[0] ?? '',
@@ -25,12 +25,12 @@ const rolesOf = (cluster: Cluster): Roles => ({
   dns: workers(cluster).map((worker) => worker.name),
 })
 
-const named: Cluster = {
+const clusterWithDnsName: Cluster = {
   ...example('stacked'),
   endpoint: { ...example('stacked').endpoint, name: 'api.corp.example' },
 }
 
-interface Case {
+interface FaultCase {
   name: string
   spec: FaultSpec
   /** The files on an affected machine, by name. */
@@ -38,11 +38,16 @@ interface Case {
 }
 
 /** The files of each fault in every example cluster. */
-const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) =>
+const cases: FaultCase[] = [...examples, ['named', clusterWithDnsName]].flatMap(([file, cluster]) =>
   faultTable.flatMap((spec) => {
     if (spec.mechanism.kind !== 'script' || !spec.requires.isMet(cluster)) return []
 
-    const { machines } = findVictims(spec.victim, cluster, rolesOf(cluster), createSeededRandom(1))
+    const { machines } = findVictims(
+      spec.victim,
+      cluster,
+      buildRoles(cluster),
+      createSeededRandom(1),
+    )
     return machines.map((machine) => {
       const { files } = renderFaultFiles(spec.title, spec.mechanism, {
         cluster,
@@ -61,11 +66,12 @@ const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) 
 )
 
 /** Each fault once, because its files differ between clusters only in their parameters. */
-const oneEach = [...new Map(cases.map((one) => [one.spec.id, one])).values()]
+const casePerFault = [...new Map(cases.map((faultCase) => [faultCase.spec.id, faultCase])).values()]
 
-describe('the table of faults', () => {
+describe('the fault table', () => {
   it('has at least 30 faults and both controls', () => {
     const controls = faultTable.filter((fault) => fault.control !== undefined)
+
     expect(faultTable.length - controls.length).toBeGreaterThanOrEqual(30)
     expect(controls.map((control) => control.control).sort()).toEqual([
       'must-fail',
@@ -78,6 +84,7 @@ describe('the table of faults', () => {
 
   it('names each fault once, with names that can be typed', () => {
     const ids = faultTable.map((fault) => fault.id)
+
     expect(new Set(ids).size).toBe(ids.length)
     for (const id of ids) expect(id).toMatch(/^[a-z]+(-[a-z]+)*$/)
     expect(new Set(faultTable.map((fault) => fault.title)).size).toBe(ids.length)
@@ -96,7 +103,7 @@ describe('the table of faults', () => {
         expect(checks.map((check) => check.id)).toContain(spec.expects.detectedByCheck)
       }
 
-      const applicable = [...examples.values(), named].filter(spec.requires.isMet)
+      const applicable = [...examples.values(), clusterWithDnsName].filter(spec.requires.isMet)
       expect(applicable.length).toBeGreaterThan(0)
 
       for (const cluster of applicable) {
@@ -110,22 +117,23 @@ describe('the table of faults', () => {
   it('covers every component of every cluster, and all kinds of faults', () => {
     for (const [file, cluster] of examples) {
       const { faults } = chooseFaults(cluster, true, {})
-      const lost = new Set(
+      const lostComponents = new Set(
         faults
           .flatMap((fault) =>
             fault.lost(
-              findVictims(fault.victim, cluster, rolesOf(cluster), createSeededRandom(1)).machines,
+              findVictims(fault.victim, cluster, buildRoles(cluster), createSeededRandom(1))
+                .machines,
               cluster,
             ),
           )
-          .filter((one) => one.kind === 'component')
-          .map((one) => one.name),
+          .filter((domain) => domain.kind === 'component')
+          .map((domain) => domain.name),
       )
 
       if (serversOf(cluster).length < 3) continue
 
       expect(
-        [...listDrillComponents(cluster)].filter((one) => !lost.has(one)),
+        [...listDrillComponents(cluster)].filter((component) => !lostComponents.has(component)),
         file,
       ).toEqual([])
     }
@@ -142,29 +150,30 @@ describe('the table of faults', () => {
   })
 
   it('has a short selection with each kind of fault except overload, and both controls', () => {
-    const chosen = faultTable.filter((fault) => quickFaults.includes(fault.id))
-    expect(chosen).toHaveLength(quickFaults.length)
-    expect(new Set(chosen.map((one) => one.category)).size).toBe(5)
-    expect(chosen.filter((one) => one.control !== undefined)).toHaveLength(2)
+    const quickSelection = faultTable.filter((fault) => quickFaults.includes(fault.id))
+
+    expect(quickSelection).toHaveLength(quickFaults.length)
+    expect(new Set(quickSelection.map((fault) => fault.category)).size).toBe(5)
+    expect(quickSelection.filter((fault) => fault.control !== undefined)).toHaveLength(2)
   })
 
-  it('takes all control planes only in a lab in which workers remain', () => {
-    const chosen = (name: string, lab = true) =>
+  it('takes down all control planes only in a lab in which workers remain', () => {
+    const selectFault = (name: string, lab = true) =>
       chooseFaults(example(name), lab, { only: ['control-planes-lost'] }).faults.find(
         (fault) => fault.control === undefined,
       )
 
-    expect([chosen('stacked', false), chosen('three-machines'), chosen('hosted/guest')]).toEqual([
-      undefined,
-      undefined,
-      undefined,
-    ])
+    expect([
+      selectFault('stacked', false),
+      selectFault('three-machines'),
+      selectFault('hosted/guest'),
+    ]).toEqual([undefined, undefined, undefined])
 
-    const [spec, cluster] = [chosen('stacked'), example('stacked')]
+    const [spec, cluster] = [selectFault('stacked'), example('stacked')]
     if (!spec) throw new Error('not chosen')
 
     expect(
-      findVictims(spec.victim, cluster, rolesOf(cluster), createSeededRandom(1)).machines.map(
+      findVictims(spec.victim, cluster, buildRoles(cluster), createSeededRandom(1)).machines.map(
         (machine) => machine.name,
       ),
     ).toEqual(['cp-1', 'cp-2', 'cp-3'])
@@ -175,30 +184,40 @@ describe('the table of faults', () => {
   })
 
   it('overloads hosts only if the fault or its category is named', () => {
-    const chosen = (name: string, lab: boolean, only?: string[]) =>
+    const selectOverloadIds = (name: string, lab: boolean, only?: string[]) =>
       chooseFaults(example(name), lab, only ? { only } : {}).faults.flatMap((fault) =>
         fault.expects.slow ? [fault.id] : [],
       )
 
-    const all = ['overload-processor', 'overload-disk', 'overload-lists']
-    expect([chosen('stacked', true), chosen('stacked', false, ['overload'])]).toEqual([all, all])
+    const overloadIds = ['overload-processor', 'overload-disk', 'overload-lists']
     expect([
-      chosen('stacked', false),
-      chosen('stacked', false, []),
-      chosen('stacked', false, ['storage']),
+      selectOverloadIds('stacked', true),
+      selectOverloadIds('stacked', false, ['overload']),
+    ]).toEqual([overloadIds, overloadIds])
+    expect([
+      selectOverloadIds('stacked', false),
+      selectOverloadIds('stacked', false, []),
+      selectOverloadIds('stacked', false, ['storage']),
     ]).toEqual([[], [], []])
-    expect(chosen('stacked', false, ['overload-disk'])).toEqual(['overload-disk'])
-    expect([chosen('separate-etcd', true), chosen('hosted/guest', true)]).toEqual([
-      ['overload-processor', 'overload-lists'],
-      [],
-    ])
+    expect(selectOverloadIds('stacked', false, ['overload-disk'])).toEqual(['overload-disk'])
+    expect([
+      selectOverloadIds('separate-etcd', true),
+      selectOverloadIds('hosted/guest', true),
+    ]).toEqual([['overload-processor', 'overload-lists'], []])
   })
 
-  it('takes DNS away only from a cluster with a name, and from hosts only on request', () => {
-    const has = (cluster: Cluster, lab: boolean, only?: string[]) =>
+  it('breaks DNS only for an endpoint with a DNS name, and on hosts only on request', () => {
+    const includesDnsFault = (cluster: Cluster, lab: boolean, only?: string[]) =>
       chooseFaults(cluster, lab, { only }).faults.some(({ id }) => id === 'dns-lost')
-    expect([has(named, true), has(named, false, ['dns-lost'])]).toEqual([true, true])
-    expect([has(example('stacked'), true), has(named, false)]).toEqual([false, false])
+
+    expect([
+      includesDnsFault(clusterWithDnsName, true),
+      includesDnsFault(clusterWithDnsName, false, ['dns-lost']),
+    ]).toEqual([true, true])
+    expect([
+      includesDnsFault(example('stacked'), true),
+      includesDnsFault(clusterWithDnsName, false),
+    ]).toEqual([false, false])
   })
 
   it('excludes faults that do not work on hosts or this cluster, with the reason', () => {
@@ -206,9 +225,10 @@ describe('the table of faults', () => {
     if (!cluster) throw new Error('no example')
 
     const { faults, leftOut } = chooseFaults(cluster, false, {})
+
     expect(faults.every((fault) => fault.labOnly !== true)).toBe(true)
     expect(leftOut.length).toBeGreaterThan(0)
-    for (const one of leftOut) expect(one.because).not.toBe('')
+    for (const skippedFault of leftOut) expect(skippedFault.because).not.toBe('')
 
     // Ubuntu 22.04 has Linux 5.15.
     const withKernel = (kernel: string) =>
@@ -219,11 +239,11 @@ describe('the table of faults', () => {
         { 'cp-1': '6.1.0-32-amd64', 'cp-2': kernel },
       )
 
-    const old = withKernel('5.15.0-130-generic')
-    expect(old.faults.map((fault) => fault.id)).toContain('control-plane-deaf')
-    expect(old.leftOut.find(({ fault }) => fault.id === 'control-plane-mute')?.because).toBe(
-      'it needs Linux 5.16 on all machines, and cp-2 has 5.15.0-130-generic',
-    )
+    const oldKernelSelection = withKernel('5.15.0-130-generic')
+    expect(oldKernelSelection.faults.map((fault) => fault.id)).toContain('control-plane-deaf')
+    expect(
+      oldKernelSelection.leftOut.find(({ fault }) => fault.id === 'control-plane-mute')?.because,
+    ).toBe('it needs Linux 5.16 on all machines, and cp-2 has 5.15.0-130-generic')
     expect(withKernel('5.16.0').faults.map((fault) => fault.id)).toContain('control-plane-mute')
     expect(
       chooseFaults(cluster, true, { only: ['no-such-fault'] }).problems.map(
@@ -233,11 +253,8 @@ describe('the table of faults', () => {
   })
 })
 
-/**
- * Programs that would change the machine. They are replaced by programs that only record their
- * arguments.
- */
-const replaced = [
+/** Commands that would change the machine. Their stubs only record the arguments. */
+const stubbedCommands = [
   'systemctl',
   'systemd-run',
   'ip',
@@ -253,10 +270,10 @@ const replaced = [
   'nft',
 ]
 
-const harmless =
+const harmlessCall =
   /^(systemctl is-active|nft delete table \w+ quorate_fault_|nft list|ip -o|curl|etcdctl .*member list)/
 
-describe('scripts of faults', () => {
+describe('fault scripts', () => {
   let dir = ''
   beforeAll(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-faults-'))
@@ -268,7 +285,7 @@ describe('scripts of faults', () => {
       nft: `[ "$1" != -f ] || cat >> ${dir}/rules`,
     }
 
-    for (const name of replaced) {
+    for (const name of stubbedCommands) {
       writeFileSync(
         join(dir, 'bin', name),
         `#!/bin/sh\necho "${name} $*" >> ${dir}/calls\n${responses[name] ?? ''}\n`,
@@ -279,7 +296,7 @@ describe('scripts of faults', () => {
 
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-  const layOut = ({ spec, files }: Case): string => {
+  const writeFaultFiles = ({ spec, files }: FaultCase): string => {
     const directory = join(dir, spec.id)
     mkdirSync(directory, { recursive: true })
     for (const [name, text] of files) writeFileSync(join(directory, name), text)
@@ -322,41 +339,42 @@ describe('scripts of faults', () => {
     expect([stdout, stderr]).toEqual(['', ''])
   }, 60_000)
 
-  it.each(oneEach.map((one) => [one.spec.id, one] as const))(
+  it.each(casePerFault.map((faultCase) => [faultCase.spec.id, faultCase] as const))(
     '%s has every action',
-    async (_, one) => {
-      const fault = one.files.get('fault.sh') ?? ''
+    async (_, faultCase) => {
+      const fault = faultCase.files.get('fault.sh') ?? ''
       for (const action of ['inject', 'effect', 'undo', 'undone']) {
-        expect(one.files.has(`${action}.sh`) || fault.includes(`\n${action}() {`), action).toBe(
-          true,
-        )
+        expect(
+          faultCase.files.has(`${action}.sh`) || fault.includes(`\n${action}() {`),
+          action,
+        ).toBe(true)
       }
     },
   )
 
-  it.each(oneEach.map((one) => [one.spec.id, one] as const))(
+  it.each(casePerFault.map((faultCase) => [faultCase.spec.id, faultCase] as const))(
     'the undo of %s does nothing without a fault, even repeatedly',
-    async (_, one) => {
-      const directory = layOut(one)
+    async (_, faultCase) => {
+      const directory = writeFaultFiles(faultCase)
       writeFileSync(join(dir, 'calls'), '')
-      for (let n = 0; n < 2; n++) {
+      for (let i = 0; i < 2; i++) {
         const { exit, stderr } = await run(directory, 'undo')
         expect([exit, stderr]).toEqual([0, ''])
       }
 
       const calls = readFileSync(join(dir, 'calls'), 'utf8').split('\n').filter(Boolean)
-      expect(calls.filter((call) => !harmless.test(call))).toEqual([])
+      expect(calls.filter((call) => !harmlessCall.test(call))).toEqual([])
     },
   )
 
   it('keep SSH open: the rule that accepts it is the first one', async () => {
-    const cuts = oneEach.filter(({ files }) =>
+    const cuts = casePerFault.filter(({ files }) =>
       /^(incoming|outgoing)=[^']*\S/m.test(files.get('fault.sh') ?? ''),
     )
     expect(cuts.length).toBeGreaterThan(5)
 
     for (const cut of cuts) {
-      const directory = layOut({
+      const directory = writeFaultFiles({
         ...cut,
         files: new Map(cut.files).set(
           'fault.sh',

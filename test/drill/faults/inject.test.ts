@@ -28,7 +28,7 @@ import { example } from './support/examples.js'
 const cluster = example('stacked')
 
 /** The parameters do not matter, because the machines are fakes. */
-const spec = (script = 'freeze-process'): FaultSpec => {
+const buildSpec = (script = 'freeze-process'): FaultSpec => {
   const [first] = faultTable
   if (!first) throw new Error('the table is empty')
 
@@ -45,24 +45,25 @@ const scratch = mkdtempSync(join(tmpdir(), 'quorate-inject-'))
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
 /** A short name for the action of each script. */
-const word = (script: string): string => {
-  const value = (name: string): string | undefined =>
+const describeAction = (script: string): string => {
+  const getVariable = (name: string): string | undefined =>
     new RegExp(`^${name}=(.*)$`, 'm').exec(script)?.[1]
 
   if (script.includes('systemd-run')) {
-    return `arm ${value('unit')?.endsWith('-prepare') ? 'preparation' : 'fault'}`
+    return `arm ${getVariable('unit')?.endsWith('-prepare') ? 'preparation' : 'fault'}`
   }
   if (script.startsWith('systemctl stop')) return 'disarm preparation'
 
-  return value('action') ?? (script.includes('rm -rf') ? 'forget' : script)
+  return getVariable('action') ?? (script.includes('rm -rf') ? 'forget' : script)
 }
 
-const words = (machine: FakeMachine | undefined): string[] => (machine?.scripts ?? []).map(word)
+const listActions = (machine: FakeMachine | undefined): string[] =>
+  (machine?.scripts ?? []).map(describeAction)
 
-describe('a fault made by scripts', () => {
+describe('a fault injected by scripts', () => {
   it('starts its timer on every machine before any change, and leaves nothing behind', async () => {
     const fleet = fakeFleet(cluster.machines)
-    const open = await openFault(spec(), victims, {
+    const activeFault = await openFault(buildSpec(), victims, {
       cluster,
       fleet,
       id: 'f-1',
@@ -70,12 +71,14 @@ describe('a fault made by scripts', () => {
     })
 
     expect(
-      [...fleet.fakes.values()].every((m) => m.scripts.length === 0 && m.files.size === 0),
+      [...fleet.fakes.values()].every(
+        (machine) => machine.scripts.length === 0 && machine.files.size === 0,
+      ),
     ).toBe(true)
 
-    await open.prepare()
+    await activeFault.prepare()
     for (const { name } of victims) {
-      expect(words(fleet.fakes.get(name))).toEqual(['arm fault'])
+      expect(listActions(fleet.fakes.get(name))).toEqual(['arm fault'])
       expect([...(fleet.fakes.get(name)?.files.keys() ?? [])].sort()).toEqual(
         [
           'cgroups.sh',
@@ -92,13 +95,13 @@ describe('a fault made by scripts', () => {
       )
     }
 
-    await open.inject()
-    expect(await open.awaitEffect(1000)).toMatchObject({ proven: true })
+    await activeFault.inject()
+    expect(await activeFault.awaitEffect(1000)).toMatchObject({ proven: true })
 
-    await open.undo()
-    expect(await open.awaitUndone(1000)).toMatchObject({ proven: true })
+    await activeFault.undo()
+    expect(await activeFault.awaitUndone(1000)).toMatchObject({ proven: true })
     for (const { name } of victims) {
-      expect(words(fleet.fakes.get(name))).toEqual([
+      expect(listActions(fleet.fakes.get(name))).toEqual([
         'arm fault',
         'inject',
         'effect',
@@ -112,15 +115,15 @@ describe('a fault made by scripts', () => {
 
   it('always has an active timer, also between preparation and injection', async () => {
     const fleet = fakeFleet(cluster.machines)
-    const open = await openFault(spec('fill-etcd-disk'), victims.slice(0, 1), {
+    const activeFault = await openFault(buildSpec('fill-etcd-disk'), victims.slice(0, 1), {
       cluster,
       fleet,
       id: 'f-2',
       undoAfterMs: 30_000,
     })
 
-    await open.prepare()
-    expect(words(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual([
+    await activeFault.prepare()
+    expect(listActions(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual([
       'arm preparation',
       'prepare',
       'arm fault',
@@ -133,35 +136,35 @@ describe('a fault made by scripts', () => {
       script.includes('systemd-run') ? { exit: 1, stderr: 'no systemd' } : undefined,
     )
 
-    const open = await openFault(spec('fill-etcd-disk'), victims, {
+    const activeFault = await openFault(buildSpec('fill-etcd-disk'), victims, {
       cluster,
       fleet,
       id: 'f-3',
       undoAfterMs: 30_000,
     })
 
-    await expect(open.prepare()).rejects.toMatchObject({
+    await expect(activeFault.prepare()).rejects.toMatchObject({
       problem: { code: 'Q6010', data: { said: 'no systemd' } },
     })
-    expect(words(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual(['arm preparation'])
+    expect(listActions(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual(['arm preparation'])
   })
 
   it('returns an unproven effect as a result, not as an error, with the machine', async () => {
-    const fleet = fakeFleet(cluster.machines, (script, m) =>
-      word(script) === 'effect' && m.name === victims[1]?.name
+    const fleet = fakeFleet(cluster.machines, (script, machine) =>
+      describeAction(script) === 'effect' && machine.name === victims[1]?.name
         ? { exit: 1, stdout: 'it runs on\n' }
         : { stdout: 'gone\n' },
     )
 
-    const open = await openFault(spec(), victims, {
+    const activeFault = await openFault(buildSpec(), victims, {
       cluster,
       fleet,
       id: 'f-4',
       undoAfterMs: 30_000,
     })
 
-    await open.inject()
-    expect(await open.awaitEffect(250)).toMatchObject({
+    await activeFault.inject()
+    expect(await activeFault.awaitEffect(250)).toMatchObject({
       proven: false,
       says: `${victims[1]?.name}: it runs on`,
     })
@@ -169,13 +172,13 @@ describe('a fault made by scripts', () => {
 
   it('is reverted on all machines even if one fails, and after an interrupted drill', async () => {
     const stop = new AbortController()
-    const fleet = fakeFleet(cluster.machines, (script, m) =>
-      word(script) === 'undo' && m.name === victims[0]?.name
+    const fleet = fakeFleet(cluster.machines, (script, machine) =>
+      describeAction(script) === 'undo' && machine.name === victims[0]?.name
         ? { exit: 1, stderr: 'no quorum' }
         : undefined,
     )
 
-    const open = await openFault(spec(), victims, {
+    const activeFault = await openFault(buildSpec(), victims, {
       cluster,
       fleet,
       id: 'f-5',
@@ -183,44 +186,48 @@ describe('a fault made by scripts', () => {
       signal: stop.signal,
     })
 
-    await open.inject()
+    await activeFault.inject()
     stop.abort()
-    await expect(open.awaitEffect(1000)).rejects.toBeDefined()
-    await expect(open.undo()).rejects.toMatchObject({
+    await expect(activeFault.awaitEffect(1000)).rejects.toBeDefined()
+    await expect(activeFault.undo()).rejects.toMatchObject({
       problem: { code: 'Q6013', machine: victims[0]?.name },
     })
-    expect(words(fleet.fakes.get(victims[1]?.name ?? ''))).toEqual(['inject', 'undo'])
+    expect(listActions(fleet.fakes.get(victims[1]?.name ?? ''))).toEqual(['inject', 'undo'])
   })
 
   it('accepts only ids that are valid for files, units and tables', async () => {
     const fleet = fakeFleet(cluster.machines)
     for (const id of ['', 'A', 'a b', '../x', 'x'.repeat(60)]) {
       await expect(
-        openFault(spec(), victims, { cluster, fleet, id, undoAfterMs: 1 }),
+        openFault(buildSpec(), victims, { cluster, fleet, id, undoAfterMs: 1 }),
       ).rejects.toThrow()
     }
   })
 })
 
-describe('a fault made from outside', () => {
-  const of = (id: string): FaultSpec => {
-    const found = faultTable.find((fault) => fault.id === id)
-    if (!found) throw new Error(id)
-    return found
+describe('a fault injected from outside', () => {
+  const getFault = (id: string): FaultSpec => {
+    const faultSpec = faultTable.find((fault) => fault.id === id)
+    if (!faultSpec) throw new Error(id)
+    return faultSpec
   }
 
   it('is rejected on existing hosts, except for a clean reboot', async () => {
     const fleet = fakeFleet(cluster.machines)
     const options = { cluster, fleet, undoAfterMs: 1000 }
+
     await expect(
-      openFault(of('worker-power'), victims, { ...options, id: 'p' }),
+      openFault(getFault('worker-power'), victims, { ...options, id: 'p' }),
     ).rejects.toMatchObject({ problem: { code: 'Q6015' } })
     await expect(
-      openFault(of('worker-freeze'), victims, { ...options, id: 'q' }),
+      openFault(getFault('worker-freeze'), victims, { ...options, id: 'q' }),
     ).rejects.toMatchObject({ problem: { code: 'Q6015' } })
 
-    const open = await openFault(of('worker-reboot'), victims.slice(0, 1), { ...options, id: 'r' })
-    await open.inject()
+    const activeFault = await openFault(getFault('worker-reboot'), victims.slice(0, 1), {
+      ...options,
+      id: 'r',
+    })
+    await activeFault.inject()
     expect(fleet.fakes.get(victims[0]?.name ?? '')?.scripts).toEqual([
       'systemctl reboot --no-block',
     ])
@@ -260,32 +267,34 @@ describe('a fault made from outside', () => {
   })
 
   it('is reverted by one process at a time', async () => {
-    let at = 0
-    let most = 0
+    let active = 0
+    let maxActive = 0
+
     await Promise.all(
       [1, 2, 3].map(() =>
         withRecordLock(join(scratch, 'x'), async () => {
-          most = Math.max(most, ++at)
-          await new Promise((done) => setTimeout(done, 30))
-          at--
+          maxActive = Math.max(maxActive, ++active)
+          await new Promise((resolve) => setTimeout(resolve, 30))
+          active--
         }),
       ),
     )
 
-    expect(most).toBe(1)
+    expect(maxActive).toBe(1)
   })
 })
 
 describe('the undo timer', () => {
   it('runs on the machine and reverts the fault with the stored files', () => {
     const text = renderArmScript('f-1', 12_344.5)
+
     expect(text).toContain(`unit=${getUndoUnit('f-1')}\n`)
     expect(text).toContain('after_ms=12345\n')
     expect(text).toContain(`dir=${getFaultDir('f-1')}\n`)
   })
 
   /** Writes end.sh and a script that simulates a fault. */
-  const layOut = (id: string, fault: string): { dir: string; run: () => number | null } => {
+  const writeUndoFiles = (id: string, fault: string): { dir: string; run: () => number | null } => {
     const dir = join(scratch, id)
     mkdirSync(dir)
     writeFileSync(join(dir, 'end.sh'), guestFile('faults/undo/end.sh'))
@@ -295,7 +304,7 @@ describe('the undo timer', () => {
   }
 
   it('retries until the fault is proven to be gone, then removes the directory', () => {
-    const { dir, run } = layOut(
+    const { dir, run } = writeUndoFiles(
       'end-1',
       `echo "$1" >> ${scratch}/log\n[ "$1" = undo ] || [ "$(grep -c undone ${scratch}/log)" -ge 3 ]`,
     )
@@ -305,25 +314,25 @@ describe('the undo timer', () => {
     expect(existsSync(dir)).toBe(false)
   }, 20_000)
 
-  it('also runs when the machine starts, because a restart ends the timer', () => {
+  it('also runs when the machine starts, because a reboot cancels the timer', () => {
     const root = join(scratch, 'machine')
     const bin = join(root, 'bin')
     const units = join(root, 'etc/systemd/system')
 
-    const local = (text: string): string =>
+    const toScratchPaths = (text: string): string =>
       text
         .replaceAll('/etc/systemd', `${root}/etc/systemd`)
         .replaceAll('/var/lib/quorate', `${root}/quorate`)
 
-    const dir = local(getFaultDir('f-9'))
+    const dir = toScratchPaths(getFaultDir('f-9'))
     for (const directory of [bin, dir]) mkdirSync(directory, { recursive: true })
     writeFileSync(join(bin, 'systemd-run'), '#!/bin/sh\n', { mode: 0o755 })
-    writeFileSync(join(dir, 'end.sh'), local(guestFile('faults/undo/end.sh')))
+    writeFileSync(join(dir, 'end.sh'), toScratchPaths(guestFile('faults/undo/end.sh')))
     writeFileSync(join(dir, 'fault.sh'), `echo "$1" >> ${root}/log`)
     const sh = (input: string): number | null =>
       spawnSync('sh', ['-s'], { input, env: { PATH: `${bin}:${process.env.PATH}` } }).status
 
-    expect(sh(local(renderArmScript('f-9', 1000)))).toBe(0)
+    expect(sh(toScratchPaths(renderArmScript('f-9', 1000)))).toBe(0)
 
     const service = readFileSync(
       join(units, 'multi-user.target.wants/quorate-undo.service'),
@@ -343,16 +352,17 @@ describe('the undo timer', () => {
   })
 
   it('waits for an injection that continues after the connection was lost', async () => {
-    const { dir } = layOut(
+    const { dir } = writeUndoFiles(
       'end-2',
       `[ "$1" != inject ] || { echo begun; sleep 0.5; }; echo "$1" >> ${scratch}/order`,
     )
     const start = (action: string) =>
       spawn('sh', ['-c', guestScript('faults/undo/run.sh', { dir, action })])
 
-    const injecting = start('inject')
-    await new Promise((resolve) => injecting.stdout.once('data', resolve))
+    const injection = start('inject')
+    await new Promise((resolve) => injection.stdout.once('data', resolve))
     await new Promise((resolve) => start('undo').once('exit', resolve))
+
     expect(readFileSync(`${scratch}/order`, 'utf8')).toBe('inject\nundo\n')
   })
 
@@ -368,27 +378,28 @@ describe('the undo timer', () => {
 
 describe('proofs', () => {
   it('are requested repeatedly; an error counts as not yet', async () => {
-    let n = 0
-    const seen = await waitForProof(5000, async () => {
-      if (++n === 1) throw new Error('no way in')
-      return { proven: n > 2, says: `try ${n}` }
+    let attempts = 0
+    const proof = await waitForProof(5000, async () => {
+      if (++attempts === 1) throw new Error('no route')
+      return { proven: attempts > 2, says: `try ${attempts}` }
     })
 
-    expect(seen).toMatchObject({ proven: true, says: 'try 3' })
+    expect(proof).toMatchObject({ proven: true, says: 'try 3' })
 
-    const never = await waitForProof(150, () => Promise.reject(new Error('no way in')))
-    expect(never).toMatchObject({ proven: false, says: 'no answer: no way in' })
+    const failedProof = await waitForProof(150, () => Promise.reject(new Error('no route')))
+    expect(failedProof).toMatchObject({ proven: false, says: 'no response: no route' })
   })
 
   it('of several machines are combined: the latest time, and the machines without a proof', () => {
-    const one = { name: 'a', proven: true, says: 'gone', atMs: 1 }
-    expect(combineProofs([one])).toEqual({ proven: true, says: 'gone', atMs: 1 })
-    expect(combineProofs([one, { ...one, name: 'b', atMs: 3 }])).toEqual({
+    const proof = { name: 'a', proven: true, says: 'gone', atMs: 1 }
+
+    expect(combineProofs([proof])).toEqual({ proven: true, says: 'gone', atMs: 1 })
+    expect(combineProofs([proof, { ...proof, name: 'b', atMs: 3 }])).toEqual({
       proven: true,
       says: 'a, b: gone',
       atMs: 3,
     })
-    expect(combineProofs([one, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({
+    expect(combineProofs([proof, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({
       proven: false,
       says: 'b: runs',
       atMs: 2,

@@ -9,9 +9,9 @@ it('declares every named nftables set on machines with typeof', () => {
     recursive: true,
     withFileTypes: true,
   })
-    .filter((one) => one.isFile())
-    .flatMap((one) => [
-      ...readFileSync(join(one.parentPath, one.name), 'utf8').matchAll(
+    .filter((entry) => entry.isFile())
+    .flatMap((entry) => [
+      ...readFileSync(join(entry.parentPath, entry.name), 'utf8').matchAll(
         /\b(?:set|map) [\w ]+\{[^}]*?\b(type|typeof) /g,
       ),
     ])

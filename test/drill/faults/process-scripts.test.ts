@@ -16,19 +16,19 @@ import { runProcess } from '../../../src/machine/process.js'
 import { guestFile } from '../../../src/package.js'
 
 /** A name that no other process on this computer has. */
-const program = `sleep-${process.pid}`
+const processName = `sleep-${process.pid}`
 let dir = ''
-let running: ChildProcess[] = []
+let children: ChildProcess[] = []
 
-/** Starts a process of the program. Returns when the program itself is running. */
+/** Starts the target process, and returns its PID once the binary is running. */
 const start = async (): Promise<number> => {
-  const child = spawn(join(dir, 'bin', program), ['60'])
-  running.push(child)
+  const child = spawn(join(dir, 'bin', processName), ['60'])
+  children.push(child)
   await new Promise((resolve) => child.once('spawn', resolve))
   return child.pid ?? 0
 }
 
-const unitHasGroup = (group: string): void =>
+const stubUnitCgroup = (group: string): void =>
   writeFileSync(join(dir, 'bin', 'systemctl'), `#!/bin/sh\n[ "$1" != show ] || echo "${group}"\n`, {
     mode: 0o755,
   })
@@ -36,25 +36,30 @@ const unitHasGroup = (group: string): void =>
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-process-'))
   mkdirSync(join(dir, 'bin'))
-  copyFileSync('/bin/sleep', join(dir, 'bin', program))
+  copyFileSync('/bin/sleep', join(dir, 'bin', processName))
 
-  // The unit is always active, because this test restarts the program.
-  unitHasGroup("$(sed -n '$s/^[^:]*:[^:]*://p' /proc/self/cgroup)")
+  // The unit is always active, because this test restarts the process.
+  stubUnitCgroup("$(sed -n '$s/^[^:]*:[^:]*://p' /proc/self/cgroup)")
   for (const name of ['functions.sh', 'program.sh']) {
     writeFileSync(join(dir, name), guestFile(`faults/${name}`))
   }
 })
 
 afterEach(() => {
-  for (const child of running) child.kill('SIGKILL')
-  running = []
+  for (const child of children) child.kill('SIGKILL')
+  children = []
   rmSync(dir, { recursive: true, force: true })
 })
 
-const layOut = (script: string, more = {}): ((action: string) => Promise<string>) => {
+const installFault = (script: string, parameters = {}): ((action: string) => Promise<string>) => {
   writeFileSync(
     join(dir, 'fault.sh'),
-    guestScript(`faults/${script}.sh`, { program, unit: 'x.service', namespace: '', ...more }),
+    guestScript(`faults/${script}.sh`, {
+      program: processName,
+      unit: 'x.service',
+      namespace: '',
+      ...parameters,
+    }),
   )
 
   return async (action) => {
@@ -77,55 +82,57 @@ const layOut = (script: string, more = {}): ((action: string) => Promise<string>
   }
 }
 
-/** A signal takes effect only when its process gets a CPU. A drill also asks again. */
-const soon = (query: () => Promise<string>) => expect.poll(query, { timeout: 10_000 })
+/** A signal takes effect only when its process gets a CPU. A drill also polls. */
+const expectEventually = (query: () => Promise<string>) => expect.poll(query, { timeout: 10_000 })
 
-it('freezes a program, proves that, and continues it', async () => {
+it('freezes a process, verifies that, and resumes it', async () => {
   const pid = await start()
-  const run = layOut('freeze-process')
+  const run = installFault('freeze-process')
+
   expect(await run('effect')).toBe('1 not started')
   expect(await run('inject')).toBe('0')
 
-  await soon(() => run('effect')).toBe(`0 ${program} ${pid} in state T`)
-  expect(await run('undone')).toBe(`1 ${program} ${pid} is stopped`)
+  await expectEventually(() => run('effect')).toBe(`0 ${processName} ${pid} in state T`)
+  expect(await run('undone')).toBe(`1 ${processName} ${pid} is stopped`)
   expect(await run('undo')).toBe('0')
 
-  await soon(() => run('undone')).toBe(`0 ${program} ${pid} runs, state S`)
+  await expectEventually(() => run('undone')).toBe(`0 ${processName} ${pid} runs, state S`)
 })
 
-it('kills a program and waits for a new process', async () => {
+it('kills a process and waits for a new one', async () => {
   const pid = await start()
-  const run = layOut('kill-process', { signal: 'KILL' })
-  expect(await run('undone')).toBe(`0 ${program} runs as ${pid}`)
+  const run = installFault('kill-process', { signal: 'KILL' })
+
+  expect(await run('undone')).toBe(`0 ${processName} runs as ${pid}`)
   expect(await run('inject')).toBe('0')
 
-  await soon(() => run('effect')).toBe(`0 ${program} ${pid} ended; none runs`)
-  expect(await run('undone')).toBe(`1 no new process of ${program} runs`)
+  await expectEventually(() => run('effect')).toBe(`0 ${processName} ${pid} ended; none runs`)
+  expect(await run('undone')).toBe(`1 no new process of ${processName} runs`)
 
-  const next = await start()
-  expect(await run('undone')).toBe(`0 ${program} runs as ${next}`)
-  expect(await run('effect')).toBe(`0 ${program} ${pid} ended; ${next} runs now`)
+  const nextPid = await start()
+  expect(await run('undone')).toBe(`0 ${processName} runs as ${nextPid}`)
+  expect(await run('effect')).toBe(`0 ${processName} ${pid} ended; ${nextPid} runs now`)
 })
 
-it('ignores a process that ends by itself before it is killed', async () => {
+it('ignores a process that exits on its own before it is killed', async () => {
   await start()
-  const last = await start()
-  const run = layOut('kill-process', { signal: 'KILL' })
-  const injected = run('inject')
+  const lastPid = await start()
+  const run = installFault('kill-process', { signal: 'KILL' })
+  const injection = run('inject')
 
   await expect.poll(() => existsSync(join(dir, 'processes')), { interval: 5 }).toBe(true)
 
-  process.kill(last, 'SIGKILL')
-  expect(await injected).toBe('0')
+  process.kill(lastPid, 'SIGKILL')
+  expect(await injection).toBe('0')
 })
 
 it('reports that there is no process', async () => {
-  expect(await layOut('kill-process', { signal: 'KILL' })('inject')).toBe(
-    `1 no process of ${program} runs here`,
+  expect(await installFault('kill-process', { signal: 'KILL' })('inject')).toBe(
+    `1 no process of ${processName} runs here`,
   )
 })
 
-it('never cuts the way to the operator: through a router, or with IPv6', async () => {
+it('never cuts the route to the operator: through a router, or with IPv6', async () => {
   const stub = (name: string, text: string): void =>
     writeFileSync(join(dir, 'bin', name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
 
@@ -147,7 +154,7 @@ esac`,
   )
 
   stub('nft', `cat > ${dir}/rules`)
-  const run = layOut('drop-packets', {
+  const run = installFault('drop-packets', {
     address: '10.0.0.21',
     ssh_port: 22,
     table: 't',
@@ -165,7 +172,7 @@ esac`,
   expect(rules.match(/icmpv6 type .* accept/g)).toHaveLength(2)
 
   // Linux before 5.16 rejects all rules if one chain is for outgoing packets.
-  const incoming = layOut('drop-packets', {
+  const runIncomingOnly = installFault('drop-packets', {
     address: '10.0.0.21',
     ssh_port: 22,
     table: 't',
@@ -175,17 +182,18 @@ esac`,
     lookup: '',
   })
 
-  expect(await incoming('inject')).toBe('0')
+  expect(await runIncomingOnly('inject')).toBe('0')
   expect(readFileSync(join(dir, 'rules'), 'utf8')).not.toContain('egress')
 })
 
 it.each(['/system.slice/x.service', ''])(
-  'spares the same program outside its unit, whose control group is "%s"',
+  'spares a process of the same name outside its unit, whose control group is "%s"',
   async (group) => {
     const pid = await start()
-    unitHasGroup(group)
-    expect(await layOut('kill-process', { signal: 'KILL' })('inject')).toBe(
-      `1 no process of ${program} runs here`,
+    stubUnitCgroup(group)
+
+    expect(await installFault('kill-process', { signal: 'KILL' })('inject')).toBe(
+      `1 no process of ${processName} runs here`,
     )
     expect(existsSync(`/proc/${pid}/exe`)).toBe(true)
   },

@@ -34,33 +34,36 @@ beforeAll(() => {
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
 /** A lab whose machines do nothing. It records its calls. */
-const site = (cluster: Cluster): ClusterAccess & { told: string[] } => {
-  const told: string[] = []
+const createFakeAccess = (cluster: Cluster): ClusterAccess & { calls: string[] } => {
+  const calls: string[] = []
   const fleet = { ...fakeFleet(cluster.machines), isLab: true }
-  const say = (what: string) => async (machine: string) => void told.push(`${what} ${machine}`)
+  const recordCall = (action: string) => async (machine: string) =>
+    void calls.push(`${action} ${machine}`)
 
   const lab = {
     paths: labPaths(scratch, cluster.name),
     fleet,
-    freeze: say('freeze'),
-    thaw: say('thaw'),
+    freeze: recordCall('freeze'),
+    thaw: recordCall('thaw'),
   } as unknown as Lab
 
-  return { cluster, fleet, lab, told }
+  return { cluster, fleet, lab, calls }
 }
 
 describe('the scope of a drill', () => {
   it('is the cluster itself if it runs its own control plane', () => {
-    const own = site(host)
-    const scope = buildDrillScope(own)
+    const access = createFakeAccess(host)
+    const scope = buildDrillScope(access)
+
     expect(scope.cluster).toBe(host)
     expect(findOwningCluster(scope, 'm-1')).toBe(scope)
-    expect(listScopeLabs(scope)).toEqual([own.lab])
+    expect(listScopeLabs(scope)).toEqual([access.lab])
   })
 
   it('contains the nodes of the host cluster and the machines of the hosted one, each with its own access', () => {
-    const [own, carrier] = [site(guest), site(host)]
-    const scope = buildDrillScope(own, carrier)
+    const [access, hostAccess] = [createFakeAccess(guest), createFakeAccess(host)]
+    const scope = buildDrillScope(access, hostAccess)
+
     expect(scope.cluster.machines.map((machine) => machine.name)).toEqual([
       'e-1',
       'e-2',
@@ -76,47 +79,48 @@ describe('the scope of a drill', () => {
         .slice(5)
         .every((machine) => machine.roles.length === 0 && machine.zone !== undefined),
     ).toBe(true)
-    expect(scope.fleet.machine('m-2')).toBe(carrier.fleet.machine('m-2'))
-    expect(scope.fleet.machine('g-2')).toBe(own.fleet.machine('g-2'))
+    expect(scope.fleet.machine('m-2')).toBe(hostAccess.fleet.machine('m-2'))
+    expect(scope.fleet.machine('g-2')).toBe(access.fleet.machine('g-2'))
     expect([findOwningCluster(scope, 'm-1'), findOwningCluster(scope, 'e-1')]).toEqual([
-      carrier,
-      own,
+      hostAccess,
+      access,
     ])
-    expect(listScopeLabs(scope)).toEqual([own.lab, carrier.lab])
+    expect(listScopeLabs(scope)).toEqual([access.lab, hostAccess.lab])
   })
 
   it('is a lab only if both clusters are', () => {
     expect(
-      buildDrillScope(site(guest), { cluster: host, fleet: fakeFleet(host.machines) }).lab,
+      buildDrillScope(createFakeAccess(guest), { cluster: host, fleet: fakeFleet(host.machines) })
+        .lab,
     ).toBeUndefined()
   })
 
   it('rejects two machines with the same name', () => {
-    const twins: Cluster = {
+    const withDuplicateName: Cluster = {
       ...guest,
       machines: guest.machines.map((machine) =>
         machine.name === 'g-1' ? { ...machine, name: 'm-1' } : machine,
       ),
     }
 
-    expect(() => buildDrillScope(site(twins), site(host))).toThrow(
-      expect.objectContaining({ problem: expect.objectContaining({ code: 'Q6016' }) }),
-    )
+    expect(() =>
+      buildDrillScope(createFakeAccess(withDuplicateName), createFakeAccess(host)),
+    ).toThrow(expect.objectContaining({ problem: expect.objectContaining({ code: 'Q6016' }) }))
   })
 
   it('sends a fault from outside to the lab of the machine, and stores its record there', async () => {
-    const [own, carrier] = [site(guest), site(host)]
-    const scope = buildDrillScope(own, carrier)
+    const [access, hostAccess] = [createFakeAccess(guest), createFakeAccess(host)]
+    const scope = buildDrillScope(access, hostAccess)
     const spec = faultTable.find((fault) => fault.id === 'carrier-freeze')
     if (!spec) throw new Error('no such fault')
 
     const victims = scope.cluster.machines.filter((machine) => machine.zone === 'a')
     expect(victims.map((victim) => victim.name)).toEqual(['e-1', 'g-1', 'm-1'])
 
-    const open = await openFault(spec, victims, { ...scope, id: 'f-1', undoAfterMs: 60_000 })
-    await open.prepare()
+    const activeFault = await openFault(spec, victims, { ...scope, id: 'f-1', undoAfterMs: 60_000 })
+    await activeFault.prepare()
 
-    const recordIn = (name: string) => {
+    const readRecords = (name: string) => {
       const directory = getFaultRecordsDir(labPaths(scratch, name))
       return readdirSync(directory).map(
         (file) =>
@@ -127,21 +131,21 @@ describe('the scope of a drill', () => {
       )
     }
 
-    expect(recordIn('guest').map((one) => [one.machines, one.cluster.name])).toEqual([
+    expect(readRecords('guest').map((record) => [record.machines, record.cluster.name])).toEqual([
       [['e-1', 'g-1'], 'guest'],
     ])
-    expect(recordIn('host').map((one) => [one.machines, one.cluster.name])).toEqual([
+    expect(readRecords('host').map((record) => [record.machines, record.cluster.name])).toEqual([
       [['m-1'], 'host'],
     ])
 
-    await open.inject()
-    expect([own.told, carrier.told]).toEqual([['freeze e-1', 'freeze g-1'], ['freeze m-1']])
+    await activeFault.inject()
+    expect([access.calls, hostAccess.calls]).toEqual([['freeze e-1', 'freeze g-1'], ['freeze m-1']])
 
-    await open.undo()
-    expect([own.told.slice(2), carrier.told.slice(1)]).toEqual([
+    await activeFault.undo()
+    expect([access.calls.slice(2), hostAccess.calls.slice(1)]).toEqual([
       ['thaw e-1', 'thaw g-1'],
       ['thaw m-1'],
     ])
-    expect([recordIn('guest'), recordIn('host')]).toEqual([[], []])
+    expect([readRecords('guest'), readRecords('host')]).toEqual([[], []])
   })
 })

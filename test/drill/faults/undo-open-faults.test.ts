@@ -33,7 +33,7 @@ describe('the faults that quorate heal finds', () => {
     expect(parseFaultLeftovers('')).toEqual({ faults: [], tables: [], timers: [] })
   })
 
-  it('are searched with text that is valid for a POSIX shell', async () => {
+  it('are found by a script that is valid for a POSIX shell', async () => {
     await runProcess(['sh', '-n'], { stdin: findFaultLeftoversScript })
   })
 })
@@ -41,25 +41,27 @@ describe('the faults that quorate heal finds', () => {
 describe('undoing open faults', () => {
   it('does nothing without open faults', async () => {
     const fleet = fakeFleet(cluster.machines)
+
     expect(await undoOpenFaults({ cluster, fleet })).toEqual([])
     for (const fake of fleet.fakes.values()) {
       expect(fake.scripts.every((script) => script === findFaultLeftoversScript)).toBe(true)
     }
   })
 
-  it('reverts open faults, removes incomplete remains, and reports a machine that does not respond', async () => {
-    const ended = new Set<string>()
+  it('reverts open faults, removes partial leftovers, and reports a machine that does not respond', async () => {
+    const revertedMachines = new Set<string>()
     const fleet = fakeFleet(cluster.machines, (script, { name }) => {
       if (name === 'w-1') throw new Error('unreachable')
       if (script.includes('end.sh')) {
-        ended.add(name)
+        revertedMachines.add(name)
         return name === 'cp-2'
           ? { exit: 1, stdout: 'not a voter\n' }
           : { stdout: 'member 1a serves and votes\n' }
       }
 
       if (script !== findFaultLeftoversScript) return undefined
-      if (name === 'cp-1') return { stdout: ended.has(name) ? '' : 'fault d1-3 Data wiped\n' }
+      if (name === 'cp-1')
+        return { stdout: revertedMachines.has(name) ? '' : 'fault d1-3 Data wiped\n' }
       if (name === 'cp-2') return { stdout: 'fault d1-3 Data wiped\ntimer quorate-undo-d1-3\n' }
 
       return name === 'lb-1'
@@ -67,31 +69,32 @@ describe('undoing open faults', () => {
         : undefined
     })
 
-    const healed = await undoOpenFaults({ cluster, fleet })
-    expect(healed).toContainEqual({
+    const results = await undoOpenFaults({ cluster, fleet })
+
+    expect(results).toContainEqual({
       machine: 'cp-1',
       id: 'd1-3',
       what: 'Data wiped: undone (member 1a serves and votes)',
       ok: true,
     })
-    expect(healed).toContainEqual({
+    expect(results).toContainEqual({
       machine: 'cp-2',
       id: 'd1-3',
       what: 'Data wiped: still there: not a voter',
       ok: false,
     })
-    expect(healed).toContainEqual({
+    expect(results).toContainEqual({
       machine: 'lb-1',
       id: 'd1-9',
       what: 'rules inet quorate_fault_d1_9 removed',
       ok: true,
     })
-    expect(healed).toContainEqual({
+    expect(results).toContainEqual({
       machine: 'lb-1',
       id: 'd1-9',
       what: 'timer quorate-undo-d1-9 stopped',
       ok: true,
     })
-    expect(healed.find((one) => one.machine === 'w-1')).toMatchObject({ id: '?', ok: false })
+    expect(results.find((result) => result.machine === 'w-1')).toMatchObject({ id: '?', ok: false })
   })
 })

@@ -19,25 +19,25 @@ const roles: Roles = {
   dns: ['w-1', 'w-1', 'w-2'],
 }
 
-const names = (
+const findVictimNames = (
   role: Parameters<typeof findVictims>[0],
-  own: Roles = roles,
+  currentRoles: Roles = roles,
   seed = 1,
   zone?: string,
 ): string[] =>
-  findVictims(role, stacked, own, createSeededRandom(seed), zone).machines.map(
+  findVictims(role, stacked, currentRoles, createSeededRandom(seed), zone).machines.map(
     (machine) => machine.name,
   )
 
 describe('victims', () => {
   it('are the machines that have the role now', () => {
-    expect(names('etcd leader')).toEqual(['cp-2'])
-    expect(names('virtual IP holder')).toEqual(['lb-2'])
-    expect(names('controller-manager leader')).toEqual(['cp-3'])
-    expect(names('scheduler leader')).toEqual(['cp-1'])
-    expect(names('API server behind the endpoint')).toEqual(['cp-3'])
-    expect(names('every machine with CoreDNS')).toEqual(['w-1', 'w-2'])
-    expect(names('nothing')).toEqual([])
+    expect(findVictimNames('etcd leader')).toEqual(['cp-2'])
+    expect(findVictimNames('virtual IP holder')).toEqual(['lb-2'])
+    expect(findVictimNames('controller-manager leader')).toEqual(['cp-3'])
+    expect(findVictimNames('scheduler leader')).toEqual(['cp-1'])
+    expect(findVictimNames('API server behind the endpoint')).toEqual(['cp-3'])
+    expect(findVictimNames('every machine with CoreDNS')).toEqual(['w-1', 'w-2'])
+    expect(findVictimNames('nothing')).toEqual([])
   })
 
   it('are empty if the role is unknown or unused', () => {
@@ -48,24 +48,28 @@ describe('victims', () => {
       'controller-manager leader',
       'one machine with CoreDNS',
     ] as const) {
-      expect(names(role, { apiServers: [], dns: [] })).toEqual([])
+      expect(findVictimNames(role, { apiServers: [], dns: [] })).toEqual([])
     }
 
-    expect(names('etcd leader', { apiServers: [], dns: [], etcdLeader: 'not-a-machine' })).toEqual(
-      [],
-    )
+    expect(
+      findVictimNames('etcd leader', { apiServers: [], dns: [], etcdLeader: 'not-a-machine' }),
+    ).toEqual([])
   })
 
   it('never confuse leader and follower, or the used API server and another one', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
-        expect(['cp-1', 'cp-3']).toContain(names('etcd follower', roles, seed)[0])
-        expect(['cp-1', 'cp-2']).toContain(names('another API server', roles, seed)[0])
+        expect(['cp-1', 'cp-3']).toContain(findVictimNames('etcd follower', roles, seed)[0])
+        expect(['cp-1', 'cp-2']).toContain(findVictimNames('another API server', roles, seed)[0])
 
-        const [leader, follower, ...more] = names('etcd leader and a follower', roles, seed)
+        const [leader, follower, ...others] = findVictimNames(
+          'etcd leader and a follower',
+          roles,
+          seed,
+        )
         expect(leader).toBe('cp-2')
         expect(follower).not.toBe('cp-2')
-        expect(more).toEqual([])
+        expect(others).toEqual([])
       }),
     )
   })
@@ -75,16 +79,16 @@ describe('victims', () => {
       const members = etcdMachines(cluster)
       if (members.length === 0) continue
 
-      const own = { apiServers: [], dns: [], etcdLeader: members[0]?.name ?? '' }
+      const currentRoles = { apiServers: [], dns: [], etcdLeader: members[0]?.name ?? '' }
       const { machines } = findVictims(
         'as many etcd members as quorum cannot spare',
         cluster,
-        own,
+        currentRoles,
         createSeededRandom(1),
       )
 
       expect(members.length - machines.length).toBe(quorumSize(members.length) - 1)
-      expect(machines[0]?.name).toBe(own.etcdLeader)
+      expect(machines[0]?.name).toBe(currentRoles.etcdLeader)
     }
   })
 
@@ -95,32 +99,40 @@ describe('victims', () => {
       expect(machines).toEqual(stacked.machines.filter((machine) => machine.zone === zone))
     }
 
-    expect(names('zone')).toEqual([])
+    expect(findVictimNames('zone')).toEqual([])
   })
 
   it('of an address conflict are not balancers, and preferably have no API server', () =>
     fc.assert(
       fc.property(fc.integer(), (seed) => {
-        expect(['w-1', 'w-2']).toContain(names('machine without the role balancer', roles, seed)[0])
+        expect(['w-1', 'w-2']).toContain(
+          findVictimNames('machine without the role balancer', roles, seed)[0],
+        )
       }),
     ))
 
   it('are machines of the cluster, each once, for every cluster and fault', () => {
     for (const cluster of examples.values()) {
       for (const spec of faultTable.filter((fault) => fault.requires.isMet(cluster))) {
-        const some = cluster.machines[0]?.name ?? ''
-        const own: Roles = {
-          etcdLeader: some,
-          virtualIpHolder: some,
-          controllerManager: some,
-          scheduler: some,
+        const firstMachine = cluster.machines[0]?.name ?? ''
+        const currentRoles: Roles = {
+          etcdLeader: firstMachine,
+          virtualIpHolder: firstMachine,
+          controllerManager: firstMachine,
+          scheduler: firstMachine,
           apiServers: cluster.machines.map((machine) => machine.name),
           dns: cluster.machines.map((machine) => machine.name),
         }
 
-        const where =
+        const location =
           spec.victim === 'zone' ? listSortedZones(cluster)[0] : cluster.machines[0].name
-        const { machines } = findVictims(spec.victim, cluster, own, createSeededRandom(3), where)
+        const { machines } = findVictims(
+          spec.victim,
+          cluster,
+          currentRoles,
+          createSeededRandom(3),
+          location,
+        )
         expect(new Set(machines).size).toBe(machines.length)
         expect(machines.every((machine) => cluster.machines.includes(machine))).toBe(true)
 

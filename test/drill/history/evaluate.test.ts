@@ -4,10 +4,10 @@ import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import { propertyIds } from '../../../src/drill/history/types.js'
 import { simulate } from './simulate.js'
 
-const violatedIn = (history: Parameters<typeof evaluateHistory>[0]) =>
+const findViolations = (history: Parameters<typeof evaluateHistory>[0]) =>
   evaluateHistory(history).properties.filter((property) => property.verdict === 'violated')
 
-const shape = fc.record({
+const simulationConfig = fc.record({
   seed: fc.integer({ min: 1, max: 2 ** 31 }),
   operations: fc.integer({ min: 5, max: 300 }),
   clients: fc.integer({ min: 1, max: 6 }),
@@ -19,8 +19,8 @@ const shape = fc.record({
 describe('a correct store has no violations', () => {
   it('with revisions in the responses', () => {
     fc.assert(
-      fc.property(shape, (config) => {
-        expect(violatedIn(simulate({ ...config, revisions: true }))).toEqual([])
+      fc.property(simulationConfig, (config) => {
+        expect(findViolations(simulate({ ...config, revisions: true }))).toEqual([])
       }),
       { numRuns: 200 },
     )
@@ -28,8 +28,8 @@ describe('a correct store has no violations', () => {
 
   it('without revisions, with a search', () => {
     fc.assert(
-      fc.property(shape, (config) => {
-        expect(violatedIn(simulate({ ...config, revisions: false }))).toEqual([])
+      fc.property(simulationConfig, (config) => {
+        expect(findViolations(simulate({ ...config, revisions: false }))).toEqual([])
       }),
       { numRuns: 200 },
     )
@@ -49,6 +49,7 @@ describe('the result', () => {
 
   it('is valid for every property if everything was recorded', () => {
     const verdict = evaluateHistory(history)
+
     expect(verdict.properties.map((property) => property.property)).toEqual([...propertyIds])
     expect(verdict.properties.filter((property) => property.verdict !== 'valid')).toEqual([])
     expect(verdict.verdict).toBe('valid')
@@ -58,38 +59,41 @@ describe('the result', () => {
   })
 
   it('does not need the values of a source with revisions, and still detects missing data', () => {
-    const bare = structuredClone(history)
-    for (const final of bare.finals.filter((candidate) => candidate.source.startsWith('etcd'))) {
+    const withoutValues = structuredClone(history)
+    for (const final of withoutValues.finals.filter((candidate) =>
+      candidate.source.startsWith('etcd'),
+    )) {
       final.items = Object.fromEntries(
         Object.entries(final.items).map(([key, { revision }]) => [key, { revision }]),
       )
     }
 
-    expect(evaluateHistory(bare).verdict).toBe('valid')
+    expect(evaluateHistory(withoutValues).verdict).toBe('valid')
 
-    const lost = Object.keys(bare.finals[4]?.items ?? {}).find(
-      (key) => !bare.operations.some((op) => op.key === key && op.kind === 'delete'),
+    const lostKey = Object.keys(withoutValues.finals[4]?.items ?? {}).find(
+      (key) => !withoutValues.operations.some((op) => op.key === key && op.kind === 'delete'),
     )
-    if (lost) delete bare.finals[4]?.items[lost]
+    if (lostKey) delete withoutValues.finals[4]?.items[lostKey]
 
-    expect(evaluateHistory(bare).properties[0]).toMatchObject({
+    expect(evaluateHistory(withoutValues).properties[0]).toMatchObject({
       property: 'acknowledged-writes-present',
       verdict: 'violated',
     })
   })
 
   it('does not depend on the order of the records', () => {
-    const turned = {
+    const reversedHistory = {
       ...history,
       operations: [...history.operations].reverse(),
       watches: [...history.watches].reverse(),
     }
 
-    expect(evaluateHistory(turned, { now: () => 0 })).toMatchObject({ verdict: 'valid' })
+    expect(evaluateHistory(reversedHistory, { now: () => 0 })).toMatchObject({ verdict: 'valid' })
   })
 
   it('is unknown without records', () => {
     const verdict = evaluateHistory({ operations: [], watches: [], finals: [], hashes: [] })
+
     expect(verdict.verdict).toBe('unknown')
     expect(new Set(verdict.properties.map((property) => property.verdict))).toEqual(
       new Set(['unknown']),
@@ -111,7 +115,7 @@ describe('the result', () => {
   })
 
   it('is unknown after the time limit', () => {
-    const hard = simulate({
+    const contendedHistory = simulate({
       seed: 3,
       operations: 3000,
       clients: 20,
@@ -122,7 +126,8 @@ describe('the result', () => {
     })
 
     let clock = 0
-    const verdict = evaluateHistory(hard, { budgetMs: 1, now: () => clock++ })
+    const verdict = evaluateHistory(contendedHistory, { budgetMs: 1, now: () => clock++ })
+
     expect(
       verdict.properties.find((property) => property.property === 'register-linearizable'),
     ).toMatchObject({ verdict: 'unknown' })

@@ -20,6 +20,7 @@ it.each([
     })
 
     const { properties } = evaluateHistory(history, { budgetMs: neverMs })
+
     expect(properties.filter((property) => property.verdict === 'violated')).toEqual([])
     expect(
       properties.find((property) => property.property === 'register-linearizable')?.verdict,

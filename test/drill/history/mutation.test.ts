@@ -4,25 +4,25 @@ import type { Verdict } from '../../../src/drill/history/types.js'
 import { mutations } from './mutations.js'
 import { randomOf, simulate } from './simulate.js'
 
-const runs = 120
-/** Histories with each kind of damage. Some kinds are not possible in every history. */
-const enough = 40
+const maxSeeds = 120
+/** How many histories each mutation is applied to. Some mutations do not fit every history. */
+const historiesPerMutation = 40
 
 /**
- * Histories that were evaluated without damage, by seed and kind: every mutation starts from the
- * same ones.
+ * Cached verdicts of the unmutated histories, by seed and kind. Every mutation starts from the same
+ * histories.
  */
-const undamaged = new Map<string, string>()
+const baselineVerdicts = new Map<string, string>()
 
 /**
- * Proves that the checker detects every kind of damage at every tested position, and reports no
+ * Verifies that the checker detects every kind of damage at every tested position, and reports no
  * undamaged history.
  */
 describe('every mutation of a valid history is detected', () => {
   for (const { name, caughtBy, revisions, damage } of mutations) {
     it(name, () => {
-      let tried = 0
-      for (let seed = 1; seed <= runs && tried < enough; seed++) {
+      let mutatedCount = 0
+      for (let seed = 1; seed <= maxSeeds && mutatedCount < historiesPerMutation; seed++) {
         const history = simulate({
           seed,
           operations: 150,
@@ -34,32 +34,37 @@ describe('every mutation of a valid history is detected', () => {
         })
 
         const random = randomOf(seed * 31)
-        const same = `${seed} ${revisions}`
-        if (!undamaged.has(same)) undamaged.set(same, evaluateHistory(history).verdict)
-        expect(undamaged.get(same), `seed ${seed} before the damage`).not.toBe('violated')
+        const cacheKey = `${seed} ${revisions}`
+        if (!baselineVerdicts.has(cacheKey))
+          baselineVerdicts.set(cacheKey, evaluateHistory(history).verdict)
+        expect(baselineVerdicts.get(cacheKey), `seed ${seed} before the damage`).not.toBe(
+          'violated',
+        )
 
         if (!damage(history, random)) continue
 
-        tried++
+        mutatedCount++
         const verdict: Verdict = evaluateHistory(history)
-        const caught = verdict.properties.filter((property) => property.verdict === 'violated')
+        const violations = verdict.properties.filter((property) => property.verdict === 'violated')
         expect(
-          caught.map((one) => one.property).some((property) => caughtBy.includes(property)),
-          `seed ${seed}: caught by [${caught.map((one) => one.property).join(', ')}] instead of [${caughtBy.join(', ')}]`,
+          violations
+            .map((violation) => violation.property)
+            .some((property) => caughtBy.includes(property)),
+          `seed ${seed}: caught by [${violations.map((violation) => violation.property).join(', ')}] instead of [${caughtBy.join(', ')}]`,
         ).toBe(true)
 
-        for (const one of caught) {
-          expect(one.violations).toBeGreaterThan(0)
-          expect(one.witness?.says.length).toBeGreaterThan(20)
+        for (const violation of violations) {
+          expect(violation.violations).toBeGreaterThan(0)
+          expect(violation.witness?.says.length).toBeGreaterThan(20)
         }
       }
 
-      expect(tried, 'histories in which this damage was possible').toBeGreaterThanOrEqual(30)
+      expect(mutatedCount, 'histories in which this damage was possible').toBeGreaterThanOrEqual(30)
     })
   }
 })
 
-describe('the example of a violation', () => {
+describe('the witness of a violation', () => {
   it('for a stale read contains the two contradicting operations', () => {
     const base = { client: 'c1', key: 'k/x', outcome: 'ok', endpoint: 'cp-1' } as const
     const verdict = evaluateHistory({
@@ -93,9 +98,9 @@ describe('the example of a violation', () => {
       hashes: [],
     })
 
-    const fresh = verdict.properties.find((property) => property.property === 'reads-fresh')
-    expect(fresh?.witness?.operations.map((operation) => operation.id)).toEqual(['b', 'd'])
-    expect(fresh?.witness?.says).toBe(
+    const freshReads = verdict.properties.find((property) => property.property === 'reads-fresh')
+    expect(freshReads?.witness?.operations.map((operation) => operation.id)).toEqual(['b', 'd'])
+    expect(freshReads?.witness?.says).toBe(
       'Stale: first update b by c1 of k/x to "v2" if still at revision 5, 0.002 s to 0.003 s via cp-1, acknowledged at revision 6; then read d by c2 of k/x, 0.006 s to 0.007 s via cp-3, returned "v1" at revision 5, which showed k/x = "v1" of revision 5.',
     )
   })
@@ -118,7 +123,7 @@ describe('the example of a violation', () => {
     const read = history.operations.find(
       (op) => op.kind === 'read' && op.key === 'k/r-0' && op.startMs > (newer?.endMs ?? 0),
     )
-    if (!old?.value || !newer || !read) throw new Error('the simulation offers no place')
+    if (!old?.value || !newer || !read) throw new Error('the simulation has no suitable operations')
 
     read.observedValue = old.value
     const register = evaluateHistory(history).properties.find(

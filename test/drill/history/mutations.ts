@@ -14,14 +14,14 @@ export interface Mutation {
   damage: (history: History, random: () => number) => boolean
 }
 
-const pick = <T>(from: readonly T[], random: () => number): T | undefined =>
-  from[Math.floor(random() * from.length)]
+const pick = <T>(items: readonly T[], random: () => number): T | undefined =>
+  items[Math.floor(random() * items.length)]
 
-const acknowledged = (op: Operation): boolean =>
+const isAcknowledgedWrite = (op: Operation): boolean =>
   op.outcome === 'ok' && (op.kind === 'create' || op.kind === 'update')
 
-const change = (one: WatchEvent): boolean =>
-  one.type === 'added' || one.type === 'modified' || one.type === 'deleted'
+const isChangeEvent = (event: WatchEvent): boolean =>
+  event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
 
 /** Renumbers the events of a watcher, as if it had received them in this order. */
 const renumber = (history: History, watcher: string): void => {
@@ -29,30 +29,31 @@ const renumber = (history: History, watcher: string): void => {
   for (const event of history.watches) if (event.watcher === watcher) event.seq = ++seq
 }
 
-const neverDeleted = (history: History, key: string): boolean =>
+const isNeverDeleted = (history: History, key: string): boolean =>
   !history.operations.some((op) => op.kind === 'delete' && op.key === key)
 
-const overwritten = (history: History, of: Operation): boolean =>
+const isOverwritten = (history: History, write: Operation): boolean =>
   history.operations.some(
     (op) =>
-      op !== of &&
-      op.key === of.key &&
+      op !== write &&
+      op.key === write.key &&
       op.outcome !== 'failed' &&
       (op.kind === 'update' || op.kind === 'create'),
   )
 
 /** Acknowledged creates that were certainly not replaced or removed. */
-const lasting = (history: History): Operation[] =>
+const findSurvivingWrites = (history: History): Operation[] =>
   history.operations.filter(
-    (op) => acknowledged(op) && neverDeleted(history, op.key) && !overwritten(history, op),
+    (op) =>
+      isAcknowledgedWrite(op) && isNeverDeleted(history, op.key) && !isOverwritten(history, op),
   )
 
 /**
  * Pairs of acknowledged writes of one key. The second one started after the first had ended, and
  * each value was written once.
  */
-const successive = (history: History): [Operation, Operation][] => {
-  const writes = history.operations.filter(acknowledged)
+const findSuccessiveWrites = (history: History): [Operation, Operation][] => {
+  const writes = history.operations.filter(isAcknowledgedWrite)
   return writes.flatMap((a) =>
     writes
       .filter((b) => b.key === a.key && b.startMs > a.endMs)
@@ -60,15 +61,15 @@ const successive = (history: History): [Operation, Operation][] => {
   )
 }
 
-const sourcesOf = (history: History, random: () => number) => pick(history.finals, random)
+const pickFinalState = (history: History, random: () => number) => pick(history.finals, random)
 
-const edit = (
+const editWatchEvents = (
   history: History,
   event: WatchEvent | undefined,
-  how: (index: number, all: WatchEvent[]) => void,
+  applyEdit: (index: number, events: WatchEvent[]) => void,
 ): boolean => {
   if (!event) return false
-  how(history.watches.indexOf(event), history.watches)
+  applyEdit(history.watches.indexOf(event), history.watches)
   renumber(history, event.watcher)
   return true
 }
@@ -79,8 +80,8 @@ export const mutations: Mutation[] = [
     caughtBy: ['acknowledged-writes-present'],
     revisions: true,
     damage: (history, random) => {
-      const op = pick(lasting(history), random)
-      const final = sourcesOf(history, random)
+      const op = pick(findSurvivingWrites(history), random)
+      const final = pickFinalState(history, random)
       if (!op || !final) return false
 
       delete final.items[op.key]
@@ -88,22 +89,22 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'an acknowledged write is missing everywhere, replies without revisions',
+    name: 'an acknowledged write is missing everywhere, responses without revisions',
     caughtBy: ['acknowledged-writes-present'],
     revisions: false,
     damage: (history, random) => {
-      const op = pick(lasting(history), random)
+      const op = pick(findSurvivingWrites(history), random)
       if (!op) return false
       for (const final of history.finals) delete final.items[op.key]
       return true
     },
   },
   {
-    name: 'an acknowledged write is forgotten by everybody but its client',
+    name: 'an acknowledged write appears only in the record of its client',
     caughtBy: ['acknowledged-writes-present'],
     revisions: true,
     damage: (history, random) => {
-      const op = pick(lasting(history), random)
+      const op = pick(findSurvivingWrites(history), random)
       if (!op) return false
 
       for (const final of history.finals) delete final.items[op.key]
@@ -124,8 +125,8 @@ export const mutations: Mutation[] = [
     caughtBy: ['acknowledged-writes-present'],
     revisions: true,
     damage: (history, random) => {
-      const pair = pick(successive(history), random)
-      const final = sourcesOf(history, random)
+      const pair = pick(findSuccessiveWrites(history), random)
+      const final = pickFinalState(history, random)
       if (!pair || !final?.items[pair[0].key]) return false
 
       final.items[pair[0].key] = { value: pair[0].value ?? '', revision: pair[0].revision ?? 0 }
@@ -137,10 +138,10 @@ export const mutations: Mutation[] = [
     caughtBy: ['acknowledged-writes-present'],
     revisions: true,
     damage: (history, random) => {
-      const final = sourcesOf(history, random)
+      const final = pickFinalState(history, random)
       const revision = Math.max(
         0,
-        ...history.operations.filter(acknowledged).map((op) => op.revision ?? 0),
+        ...history.operations.filter(isAcknowledgedWrite).map((op) => op.revision ?? 0),
       )
       if (!final || revision === 0) return false
 
@@ -153,7 +154,7 @@ export const mutations: Mutation[] = [
     caughtBy: ['revisions-monotone', 'one-content-per-revision'],
     revisions: true,
     damage: (history, random) => {
-      const writes = history.operations.filter(acknowledged)
+      const writes = history.operations.filter(isAcknowledgedWrite)
       const pair = pick(
         writes.flatMap((a) =>
           writes.filter((b) => b.startMs > a.endMs).map((b): [Operation, Operation] => [a, b]),
@@ -179,11 +180,11 @@ export const mutations: Mutation[] = [
     caughtBy: ['one-content-per-revision', 'writes-applied-once'],
     revisions: true,
     damage: (history, random) => {
-      const pair = pick(successive(history), random)
-      const seen = history.watches.some(
-        (watch) => watch.revision === pair?.[0].revision && change(watch),
+      const pair = pick(findSuccessiveWrites(history), random)
+      const wasWatched = history.watches.some(
+        (watch) => watch.revision === pair?.[0].revision && isChangeEvent(watch),
       )
-      if (!pair || !seen) {
+      if (!pair || !wasWatched) {
         return false
       }
       ;[pair[0].value, pair[1].value] = [pair[1].value ?? '', pair[0].value ?? '']
@@ -196,7 +197,7 @@ export const mutations: Mutation[] = [
     caughtBy: ['reads-fresh'],
     revisions: true,
     damage: (history, random) => {
-      const pair = pick(successive(history), random)
+      const pair = pick(findSuccessiveWrites(history), random)
       if (!pair) return false
 
       const [old, newer] = pair
@@ -221,7 +222,7 @@ export const mutations: Mutation[] = [
     caughtBy: ['register-linearizable'],
     revisions: false,
     damage: (history, random) => {
-      const pair = pick(successive(history), random)
+      const pair = pick(findSuccessiveWrites(history), random)
       if (!pair) return false
 
       const [old, newer] = pair
@@ -253,9 +254,10 @@ export const mutations: Mutation[] = [
             op.kind === 'read' &&
             op.outcome === 'ok' &&
             !op.mayLag &&
-            neverDeleted(history, op.key) &&
+            isNeverDeleted(history, op.key) &&
             history.operations.some(
-              (write) => acknowledged(write) && write.key === op.key && write.endMs < op.startMs,
+              (write) =>
+                isAcknowledgedWrite(write) && write.key === op.key && write.endMs < op.startMs,
             ),
         ),
         random,
@@ -275,7 +277,7 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       for (const list of history.operations.filter((op) => op.items)) {
         const op = pick(
-          lasting(history).filter((one) => one.endMs < list.startMs),
+          findSurvivingWrites(history).filter((write) => write.endMs < list.startMs),
           random,
         )
         if (!op || !list.items) continue
@@ -299,7 +301,7 @@ export const mutations: Mutation[] = [
 
       const later = history.operations.find(
         (op) =>
-          acknowledged(op) &&
+          isAcknowledgedWrite(op) &&
           op.key === read?.key &&
           op.startMs > read.endMs &&
           history.operations.filter(
@@ -315,28 +317,36 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'a watch event comes twice',
+    name: 'a watch event arrives twice',
     caughtBy: ['watch-ordered'],
     revisions: true,
     damage: (history, random) =>
-      edit(history, pick(history.watches.filter(change), random), (index, all) => {
-        const event = all[index]
-        if (event) all.splice(index, 0, { ...event })
-      }),
+      editWatchEvents(
+        history,
+        pick(history.watches.filter(isChangeEvent), random),
+        (index, events) => {
+          const event = events[index]
+          if (event) events.splice(index, 0, { ...event })
+        },
+      ),
   },
   {
-    name: 'a watch event never comes',
+    name: 'a watch event never arrives',
     caughtBy: ['watch-complete'],
     revisions: true,
     damage: (history, random) => {
-      const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
-      return edit(
+      const acknowledgedRevisions = new Set(
+        history.operations.filter(isAcknowledgedWrite).map((op) => op.revision),
+      )
+      return editWatchEvents(
         history,
         pick(
-          history.watches.filter((watch) => change(watch) && known.has(watch.revision)),
+          history.watches.filter(
+            (watch) => isChangeEvent(watch) && acknowledgedRevisions.has(watch.revision),
+          ),
           random,
         ),
-        (index, all) => all.splice(index, 1),
+        (index, events) => events.splice(index, 1),
       )
     },
   },
@@ -345,50 +355,61 @@ export const mutations: Mutation[] = [
     caughtBy: ['watch-complete'],
     revisions: true,
     damage: (history, random) => {
-      const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
-      const after = history.watches.filter((watch, i) => {
+      const acknowledgedRevisions = new Set(
+        history.operations.filter(isAcknowledgedWrite).map((op) => op.revision),
+      )
+      const eventsAfterResume = history.watches.filter((watch, i) => {
         const before = history.watches[i - 1]
         return (
-          change(watch) &&
-          known.has(watch.revision) &&
+          isChangeEvent(watch) &&
+          acknowledgedRevisions.has(watch.revision) &&
           before?.type === 'resumed' &&
           before.watcher === watch.watcher
         )
       })
 
-      return edit(history, pick(after, random), (index, all) => all.splice(index, 1))
+      return editWatchEvents(history, pick(eventsAfterResume, random), (index, events) =>
+        events.splice(index, 1),
+      )
     },
   },
   {
-    name: 'the last event of a watch never comes',
+    name: 'the last event of a watch never arrives',
     caughtBy: ['watch-complete'],
     revisions: true,
     damage: (history) => {
-      const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
+      const acknowledgedRevisions = new Set(
+        history.operations.filter(isAcknowledgedWrite).map((op) => op.revision),
+      )
       const last = history.watches.find(
         (watch, i) =>
-          change(watch) &&
-          known.has(watch.revision) &&
+          isChangeEvent(watch) &&
+          acknowledgedRevisions.has(watch.revision) &&
           history.watches[i + 1]?.type === 'ended' &&
           watch.watcher === 'w1',
       )
 
-      return edit(history, last, (index, all) => all.splice(index, 1))
+      return editWatchEvents(history, last, (index, events) => events.splice(index, 1))
     },
   },
   {
-    name: 'two watch events change places',
+    name: 'two watch events are swapped',
     caughtBy: ['watch-ordered'],
     revisions: true,
     damage: (history, random) => {
-      const firsts = history.watches.filter((watch, i) => {
+      const candidates = history.watches.filter((watch, i) => {
         const next = history.watches[i + 1]
-        return change(watch) && next !== undefined && change(next) && next.watcher === watch.watcher
+        return (
+          isChangeEvent(watch) &&
+          next !== undefined &&
+          isChangeEvent(next) &&
+          next.watcher === watch.watcher
+        )
       })
 
-      return edit(history, pick(firsts, random), (index, all) => {
-        const [a, b] = [all[index], all[index + 1]]
-        if (a && b) all.splice(index, 2, b, a)
+      return editWatchEvents(history, pick(candidates, random), (index, events) => {
+        const [a, b] = [events[index], events[index + 1]]
+        if (a && b) events.splice(index, 2, b, a)
       })
     },
   },
@@ -397,13 +418,17 @@ export const mutations: Mutation[] = [
     caughtBy: ['one-content-per-revision', 'refused-writes-absent'],
     revisions: true,
     damage: (history, random) => {
-      const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
+      const acknowledgedRevisions = new Set(
+        history.operations.filter(isAcknowledgedWrite).map((op) => op.revision),
+      )
       const event = pick(
-        history.watches.filter((watch) => watch.value !== undefined && known.has(watch.revision)),
+        history.watches.filter(
+          (watch) => watch.value !== undefined && acknowledgedRevisions.has(watch.revision),
+        ),
         random,
       )
       const other = pick(
-        history.operations.filter((op) => acknowledged(op) && op.value !== event?.value),
+        history.operations.filter((op) => isAcknowledgedWrite(op) && op.value !== event?.value),
         random,
       )
       if (!event || other?.value === undefined) return false
@@ -413,7 +438,7 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'two updates of one version both go through',
+    name: 'two updates of one version both succeed',
     caughtBy: ['compare-and-swap-chain'],
     revisions: true,
     damage: (history, random) => {
@@ -445,7 +470,7 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'two swaps of one value both go through, replies without revisions',
+    name: 'two swaps of one value both succeed, responses without revisions',
     caughtBy: ['register-linearizable'],
     revisions: false,
     damage: (history, random) => {
@@ -461,13 +486,13 @@ export const mutations: Mutation[] = [
 
       if (!op) return false
 
-      const wrote = history.operations.filter(
+      const writesOfExpectedValue = history.operations.filter(
         (operation) =>
           operation.key === op.key &&
           operation.value === op.expectedValue &&
           operation.outcome !== 'failed',
       )
-      if (wrote.length !== 1) return false
+      if (writesOfExpectedValue.length !== 1) return false
 
       history.operations.push({
         ...op,
@@ -482,11 +507,11 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'a create goes through over a living key',
+    name: 'a create succeeds for an existing key',
     caughtBy: ['compare-and-swap-chain'],
     revisions: true,
     damage: (history, random) => {
-      const op = pick(lasting(history), random)
+      const op = pick(findSurvivingWrites(history), random)
       if (!op) return false
 
       const endMs = Math.max(...history.operations.map((operation) => operation.endMs))
@@ -505,7 +530,7 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'a refused write turns up at the end',
+    name: 'a refused write appears in the final state',
     caughtBy: ['refused-writes-absent'],
     revisions: true,
     damage: (history, random) => {
@@ -521,7 +546,7 @@ export const mutations: Mutation[] = [
         random,
       )
 
-      const final = sourcesOf(history, random)
+      const final = pickFinalState(history, random)
       if (!op || op.value === undefined || !final) return false
 
       final.items[op.key] = { value: op.value, revision: final.revision }
@@ -544,7 +569,7 @@ export const mutations: Mutation[] = [
     },
   },
   {
-    name: 'a write without answer takes effect twice',
+    name: 'a write without a response takes effect twice',
     caughtBy: ['writes-applied-once'],
     revisions: true,
     damage: (history, random) => {
@@ -561,19 +586,19 @@ export const mutations: Mutation[] = [
         random,
       )
 
-      const ended = history.watches.find((watch) => watch.type === 'ended')
-      if (!op || op.value === undefined || !ended) return false
+      const endEvent = history.watches.find((watch) => watch.type === 'ended')
+      if (!op || op.value === undefined || !endEvent) return false
 
-      const twin: WatchEvent = {
-        ...ended,
+      const duplicate: WatchEvent = {
+        ...endEvent,
         type: 'modified',
         key: op.key,
         value: op.value,
-        revision: ended.revision + 1,
-        seq: ended.seq + 1,
+        revision: endEvent.revision + 1,
+        seq: endEvent.seq + 1,
       }
 
-      history.watches.push(twin)
+      history.watches.push(duplicate)
       return true
     },
   },
@@ -582,7 +607,7 @@ export const mutations: Mutation[] = [
     caughtBy: ['acknowledged-writes-present'],
     revisions: true,
     damage: (history, random) => {
-      const gone = pick(
+      const deletion = pick(
         history.operations.filter(
           (op) => op.kind === 'delete' && op.outcome === 'ok' && op.revision !== undefined,
         ),
@@ -591,16 +616,16 @@ export const mutations: Mutation[] = [
 
       const write = history.operations.find(
         (op) =>
-          acknowledged(op) &&
-          op.key === gone?.key &&
-          (op.revision ?? 0) < (gone?.revision ?? 0) &&
+          isAcknowledgedWrite(op) &&
+          op.key === deletion?.key &&
+          (op.revision ?? 0) < (deletion?.revision ?? 0) &&
           op.revision !== undefined,
       )
 
-      const final = sourcesOf(history, random)
-      if (!gone || !write || !final) return false
+      const final = pickFinalState(history, random)
+      if (!deletion || !write || !final) return false
 
-      final.items[gone.key] = { value: write.value ?? '', revision: write.revision ?? 0 }
+      final.items[deletion.key] = { value: write.value ?? '', revision: write.revision ?? 0 }
       return true
     },
   },

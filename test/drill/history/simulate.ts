@@ -40,15 +40,16 @@ interface Change {
   atMs: number
 }
 
-interface Due {
+interface ScheduledTask {
   atMs: number
   run: () => void
 }
 
 /** A queue sorted by time. Entries with the same time keep their order. */
-class Agenda {
-  private heap: (Due & { order: number })[] = []
+class TaskQueue {
+  private heap: (ScheduledTask & { order: number })[] = []
   private order = 0
+
   add(atMs: number, run: () => void): void {
     const heap = this.heap
     heap.push({ atMs, run, order: this.order++ })
@@ -59,7 +60,8 @@ class Agenda {
       i = parent
     }
   }
-  take(): Due | undefined {
+
+  take(): ScheduledTask | undefined {
     const heap = this.heap
     const top = heap[0]
     const last = heap.pop()
@@ -67,51 +69,53 @@ class Agenda {
 
     heap[0] = last
     for (let i = 0; ; ) {
-      let least = i
+      let earliest = i
       for (const child of [2 * i + 1, 2 * i + 2]) {
-        if (child < heap.length && this.before(child, least)) least = child
+        if (child < heap.length && this.before(child, earliest)) earliest = child
       }
-      if (least === i) return top
+      if (earliest === i) return top
 
-      this.swap(i, least)
-      i = least
+      this.swap(i, earliest)
+      i = earliest
     }
   }
+
   private before(a: number, b: number): boolean {
-    const x = this.heap[a]
-    const y = this.heap[b]
+    const first = this.heap[a]
+    const second = this.heap[b]
     return (
-      x !== undefined &&
-      y !== undefined &&
-      (x.atMs < y.atMs || (x.atMs === y.atMs && x.order < y.order))
+      first !== undefined &&
+      second !== undefined &&
+      (first.atMs < second.atMs || (first.atMs === second.atMs && first.order < second.order))
     )
   }
+
   private swap(a: number, b: number): void {
-    const x = this.heap[a]
-    const y = this.heap[b]
-    if (x && y) {
-      this.heap[a] = y
-      this.heap[b] = x
+    const first = this.heap[a]
+    const second = this.heap[b]
+    if (first && second) {
+      this.heap[a] = second
+      this.heap[b] = first
     }
   }
 }
 
 /**
  * Simulates concurrent clients of one linearizable store, with lost responses, late effects,
- * retries, old reads and interrupted watches.
+ * retries, stale reads and interrupted watches.
  */
 export const simulate = (config: Simulation): History => {
   const random = randomOf(config.seed)
-  const below = (n: number): number => Math.floor(random() * n)
-  const agenda = new Agenda()
+  const randomBelow = (n: number): number => Math.floor(random() * n)
+  const queue = new TaskQueue()
   const store = new Map<string, Item>()
   const changes: Change[] = []
   const operations: Operation[] = []
   let revision = 100
-  let started = 0
-  let unique = 0
+  let startedCount = 0
+  let uniqueKeyCount = 0
 
-  const known: string[] = []
+  const createdKeys: string[] = []
 
   const commit = (key: string, value: string | null, atMs: number): number => {
     revision++
@@ -122,13 +126,16 @@ export const simulate = (config: Simulation): History => {
     return revision
   }
 
-  const client = (name: string, seen: Map<string, Item>): ((atMs: number) => void) => {
+  const createClient = (
+    name: string,
+    lastSeenItems: Map<string, Item>,
+  ): ((atMs: number) => void) => {
     const next = (startMs: number): void => {
-      if (started >= config.operations) return
+      if (startedCount >= config.operations) return
 
-      const id = `o${++started}`
-      const register = `k/r-${below(config.registers)}`
-      const dice = random()
+      const id = `o${++startedCount}`
+      const register = `k/r-${randomBelow(config.registers)}`
+      const roll = random()
 
       const op: Operation = {
         id,
@@ -138,24 +145,24 @@ export const simulate = (config: Simulation): History => {
         startMs,
         endMs: 0,
         outcome: 'ok',
-        endpoint: `cp-${1 + below(3)}`,
+        endpoint: `cp-${1 + randomBelow(3)}`,
       }
 
-      const base = seen.get(register)
-      if (dice < 0.25) {
-        Object.assign(op, { kind: 'create', key: `k/u-${++unique}`, value: `v-${id}` })
-      } else if (dice < 0.55 && base) {
+      const base = lastSeenItems.get(register)
+      if (roll < 0.25) {
+        Object.assign(op, { kind: 'create', key: `k/u-${++uniqueKeyCount}`, value: `v-${id}` })
+      } else if (roll < 0.55 && base) {
         Object.assign(op, { kind: 'update', value: `v-${id}` })
         if (config.revisions) op.expectedRevision = base.revision
         else if (random() < 0.5) op.expectedValue = base.value
-      } else if (dice < 0.55) {
+      } else if (roll < 0.55) {
         Object.assign(op, { kind: 'create', value: `v-${id}` })
-      } else if (dice < 0.6 && known.length > 0) {
-        Object.assign(op, { kind: 'delete', key: known[below(known.length)] })
-      } else if (dice < 0.63 && config.revisions) {
+      } else if (roll < 0.6 && createdKeys.length > 0) {
+        Object.assign(op, { kind: 'delete', key: createdKeys[randomBelow(createdKeys.length)] })
+      } else if (roll < 0.63 && config.revisions) {
         Object.assign(op, { kind: 'list', key: config.operations > 2000 ? 'k/r-' : 'k/' })
-      } else if (dice < 0.75 && known.length > 0) {
-        op.key = known[below(known.length)] ?? register
+      } else if (roll < 0.75 && createdKeys.length > 0) {
+        op.key = createdKeys[randomBelow(createdKeys.length)] ?? register
       }
 
       attempt(op, 0)
@@ -164,24 +171,24 @@ export const simulate = (config: Simulation): History => {
     const finish = (op: Operation, retries: number): void => {
       operations.push(op)
       if (op.outcome === 'unknown' && op.kind === 'create' && retries < 2 && random() < 0.6) {
-        const again: Operation = {
+        const retry: Operation = {
           ...op,
           id: `${op.id}'`,
           startMs: op.endMs + 1 + random() * 5,
           outcome: 'ok',
         }
 
-        delete again.error
-        agenda.add(again.startMs, () => attempt(again, retries + 1))
+        delete retry.error
+        queue.add(retry.startMs, () => attempt(retry, retries + 1))
       } else {
         const atMs = op.endMs + 0.01 + random() * 20
-        agenda.add(atMs, () => next(atMs))
+        queue.add(atMs, () => next(atMs))
       }
     }
 
     const attempt = (op: Operation, retries: number): void => {
       const { startMs } = op
-      if (op.kind === 'create' && op.key.startsWith('k/u-')) known.push(op.key)
+      if (op.kind === 'create' && op.key.startsWith('k/u-')) createdKeys.push(op.key)
       if (random() < config.refused) {
         Object.assign(op, {
           outcome: 'failed',
@@ -189,78 +196,85 @@ export const simulate = (config: Simulation): History => {
           error: 'connection refused',
         })
 
-        agenda.add(op.endMs, () => finish(op, retries))
+        queue.add(op.endMs, () => finish(op, retries))
         return
       }
 
-      const lost = random() < config.lost
-      const effectMs = startMs + random() * (lost ? 200 : 15)
-      const endMs = lost ? startMs + 60 : effectMs + random() * 10
+      const isResponseLost = random() < config.lost
+      const effectMs = startMs + random() * (isResponseLost ? 200 : 15)
+      const endMs = isResponseLost ? startMs + 60 : effectMs + random() * 10
 
-      if (!lost || random() < 0.6) {
-        agenda.add(effectMs, () => {
-          const reply = effect({ ...op }, effectMs)
-          if (lost) return
+      if (!isResponseLost || random() < 0.6) {
+        queue.add(effectMs, () => {
+          const reply = applyOperation({ ...op }, effectMs)
+          if (isResponseLost) return
 
-          const done = { ...reply, endMs }
-          agenda.add(endMs, () => {
-            if (done.outcome === 'ok' && done.revision !== undefined && done.kind !== 'delete') {
-              seen.set(done.key, {
-                value: done.value ?? done.observedValue ?? '',
-                revision: done.revision,
+          const completedOp = { ...reply, endMs }
+          queue.add(endMs, () => {
+            if (
+              completedOp.outcome === 'ok' &&
+              completedOp.revision !== undefined &&
+              completedOp.kind !== 'delete'
+            ) {
+              lastSeenItems.set(completedOp.key, {
+                value: completedOp.value ?? completedOp.observedValue ?? '',
+                revision: completedOp.revision,
               })
             } else if (
               !config.revisions &&
-              done.outcome === 'ok' &&
-              typeof (done.value ?? done.observedValue) === 'string'
+              completedOp.outcome === 'ok' &&
+              typeof (completedOp.value ?? completedOp.observedValue) === 'string'
             ) {
-              seen.set(done.key, { value: done.value ?? done.observedValue ?? '', revision: 0 })
-            } else if (done.kind === 'read' && done.observedValue === null) {
-              seen.delete(done.key)
+              lastSeenItems.set(completedOp.key, {
+                value: completedOp.value ?? completedOp.observedValue ?? '',
+                revision: 0,
+              })
+            } else if (completedOp.kind === 'read' && completedOp.observedValue === null) {
+              lastSeenItems.delete(completedOp.key)
             }
 
-            finish(done, retries)
+            finish(completedOp, retries)
           })
         })
       }
 
-      if (lost) {
-        const given: Operation = { ...op, outcome: 'unknown', endMs, error: 'timeout' }
-        agenda.add(endMs, () => finish(given, retries))
+      if (isResponseLost) {
+        const timedOutOp: Operation = { ...op, outcome: 'unknown', endMs, error: 'timeout' }
+        queue.add(endMs, () => finish(timedOutOp, retries))
       }
     }
 
-    const effect = (op: Operation, atMs: number): Operation => {
+    const applyOperation = (op: Operation, atMs: number): Operation => {
       const item = store.get(op.key)
       const refuse = (): Operation => ({ ...op, outcome: 'failed', error: 'conflict' })
       if (op.kind === 'create') {
         if (item) return refuse()
-        const at = commit(op.key, op.value ?? '', atMs)
-        if (config.revisions) op.revision = at
+        const newRevision = commit(op.key, op.value ?? '', atMs)
+        if (config.revisions) op.revision = newRevision
       } else if (op.kind === 'update') {
         if (op.expectedRevision !== undefined && item?.revision !== op.expectedRevision) {
           return refuse()
         }
         if (op.expectedValue !== undefined && item?.value !== op.expectedValue) return refuse()
 
-        const at = commit(op.key, op.value ?? '', atMs)
-        if (config.revisions) op.revision = at
+        const newRevision = commit(op.key, op.value ?? '', atMs)
+        if (config.revisions) op.revision = newRevision
       } else if (op.kind === 'delete') {
         if (!item) return refuse()
-        const at = commit(op.key, null, atMs)
-        if (config.revisions && random() < 0.5) op.revision = at
+        const newRevision = commit(op.key, null, atMs)
+        if (config.revisions && random() < 0.5) op.revision = newRevision
       } else if (op.kind === 'list') {
         op.storeRevision = revision
         op.items = Object.fromEntries([...store].filter(([key]) => key.startsWith(op.key)))
       } else {
-        const old =
+        const staleChange =
           config.revisions && random() < 0.1
             ? changes.filter((change) => change.key === op.key)[0]
             : undefined
-        if (old?.value) {
+        if (staleChange?.value) {
           op.mayLag = true
-          op.observedValue = old.value
-          op.revision = old.revision
+          op.observedValue = staleChange.value
+          op.revision = staleChange.revision
         } else {
           op.observedValue = item?.value ?? null
           if (config.revisions && item) op.revision = item.revision
@@ -276,18 +290,20 @@ export const simulate = (config: Simulation): History => {
 
   for (let i = 0; i < config.clients; i++) {
     const start = random() * 10
-    const next = client(`c${i}`, new Map())
-    agenda.add(start, () => next(start))
+    const next = createClient(`c${i}`, new Map())
+    queue.add(start, () => next(start))
   }
 
   let nowMs = 0
-  for (let due = agenda.take(); due; due = agenda.take()) {
-    nowMs = Math.max(nowMs, due.atMs)
-    due.run()
+  for (let task = queue.take(); task; task = queue.take()) {
+    nowMs = Math.max(nowMs, task.atMs)
+    task.run()
   }
 
   const watches: WatchEvent[] = config.revisions
-    ? ['w1', 'w2', 'w3'].flatMap((watcher) => watch(watcher, changes, nowMs, revision, random))
+    ? ['w1', 'w2', 'w3'].flatMap((watcher) =>
+        simulateWatch(watcher, changes, nowMs, revision, random),
+      )
     : []
   const items = Object.fromEntries(store)
   const sources = ['apiserver cp-1', 'apiserver cp-2', 'etcd cp-1', 'etcd cp-2', 'etcd cp-3']
@@ -302,7 +318,7 @@ export const simulate = (config: Simulation): History => {
   return { operations, watches, finals, hashes }
 }
 
-const watch = (
+const simulateWatch = (
   watcher: string,
   changes: readonly Change[],
   endMs: number,
@@ -312,38 +328,38 @@ const watch = (
   const events: WatchEvent[] = []
   let seq = 0
   let atMs = 0
-  let last = 100
+  let lastRevision = 100
 
   const push = (event: Omit<WatchEvent, 'watcher' | 'seq'>): void => {
     events.push({ watcher, seq: ++seq, ...event })
   }
 
-  push({ type: 'started', key: 'k/', revision: last, atMs })
+  push({ type: 'started', key: 'k/', revision: lastRevision, atMs })
   for (let i = 0; i < changes.length; i++) {
     const change = changes[i]
     if (!change) break
 
     atMs = Math.max(atMs, change.atMs + random() * 8)
-    const dice = random()
-    if (dice < 0.01) {
+    const roll = random()
+    if (roll < 0.01) {
       const skip = Math.floor(random() * 5)
       i = Math.min(changes.length - 1, i + skip)
-      last = changes[i]?.revision ?? last
+      lastRevision = changes[i]?.revision ?? lastRevision
       atMs = Math.max(atMs, (changes[i]?.atMs ?? 0) + 1)
-      push({ type: 'relisted', key: 'k/', revision: last, atMs })
+      push({ type: 'relisted', key: 'k/', revision: lastRevision, atMs })
 
       continue
     }
 
-    if (dice < 0.03) push({ type: 'resumed', key: 'k/', revision: last, atMs })
-    else if (dice < 0.06) push({ type: 'bookmark', key: 'k/', revision: last, atMs })
-    last = change.revision
+    if (roll < 0.03) push({ type: 'resumed', key: 'k/', revision: lastRevision, atMs })
+    else if (roll < 0.06) push({ type: 'bookmark', key: 'k/', revision: lastRevision, atMs })
+    lastRevision = change.revision
 
     const type = change.value === null ? 'deleted' : change.created ? 'added' : 'modified'
     push({
       type,
       key: change.key,
-      revision: last,
+      revision: lastRevision,
       atMs,
       ...(change.value === null ? {} : { value: change.value }),
     })

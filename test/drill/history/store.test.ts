@@ -55,18 +55,18 @@ describe('a recorded run', () => {
     await recorder.timeline({ fromMs: 0, toMs: 1, lanes: [] })
     await recorder.close()
 
-    const { head: found, faults } = await readRun(run)
-    expect(found).toEqual(head)
+    const { head: storedHead, faults } = await readRun(run)
+    expect(storedHead).toEqual(head)
     expect(faults).toEqual([
       { n: 1, id: 'etcd-leader-kill', directory: join(run, 'faults', '001-etcd-leader-kill') },
     ])
 
-    const { history: read, notes } = await readHistory(faults[0]?.directory ?? '')
+    const { history: storedHistory, notes } = await readHistory(faults[0]?.directory ?? '')
     expect(notes).toEqual([])
-    expect(read).toEqual(history)
+    expect(storedHistory).toEqual(history)
 
     const now = () => 0
-    expect(judgeHistory(read, { now })).toEqual(judgeHistory(history, { now }))
+    expect(judgeHistory(storedHistory, { now })).toEqual(judgeHistory(history, { now }))
     expect((await stat(join(run, 'run.json'))).mode & 0o077).toBe(0)
     expect((await readdir(recorder.directory)).filter((name) => name.startsWith('.'))).toEqual([])
   })
@@ -74,6 +74,7 @@ describe('a recorded run', () => {
   it('keeps the order of more than a thousand faults', async () => {
     await createRun(directory, head)
     for (const n of [1000, 2, 999]) await (await recordFault(directory, n, 'x')).close()
+
     expect((await readRun(directory)).faults.map((fault) => fault.n)).toEqual([2, 999, 1000])
   })
 
@@ -96,18 +97,18 @@ describe('a recorded run', () => {
 describe('a file of records', () => {
   const file = () => join(directory, 'x.ndjson')
 
-  const fill = async (...records: unknown[]) => {
+  const appendRecords = async (...records: unknown[]) => {
     const writer = await NdjsonWriter.open(file())
     for (const record of records) writer.write(record)
     await writer.close()
   }
 
   it('omits and reports an incomplete last line of any length', async () => {
-    await fill({ a: 1 }, { b: 'ümlaut' })
-    const whole = await readFile(file())
-    const firstLine = whole.indexOf(10) + 1
+    await appendRecords({ a: 1 }, { b: 'ümlaut' })
+    const content = await readFile(file())
+    const firstLine = content.indexOf(10) + 1
 
-    for (let size = whole.length - 1; size > firstLine; size--) {
+    for (let size = content.length - 1; size > firstLine; size--) {
       await truncate(file(), size)
       const { records, torn } = await readNdjson(file())
       expect(records).toEqual([{ a: 1 }])
@@ -116,20 +117,23 @@ describe('a file of records', () => {
   })
 
   it('removes an incomplete line before it continues', async () => {
-    await fill({ a: 1 })
+    await appendRecords({ a: 1 })
     await appendFile(file(), `{"half":"${'x'.repeat(200_000)}`)
-    await fill({ b: 2 })
+    await appendRecords({ b: 2 })
+
     expect(await readNdjson(file())).toEqual({ records: [{ a: 1 }, { b: 2 }] })
   })
 
   it('is empty if it contains only an incomplete line', async () => {
     await writeFile(file(), '{"half"')
-    await fill({ a: 1 })
+    await appendRecords({ a: 1 })
+
     expect(await readNdjson(file())).toEqual({ records: [{ a: 1 }] })
   })
 
   it('rejects an invalid line before the last one', async () => {
     await writeFile(file(), '{"a":1}\nnonsense\n{"b":2}\n')
+
     await expect(readNdjson(file())).rejects.toMatchObject({
       problem: { code: 'Q6902', data: { line: 2 } },
     })
@@ -137,13 +141,15 @@ describe('a file of records', () => {
 
   it('accepts many records without blocking and keeps their order', async () => {
     const records = Array.from({ length: 20_000 }, (_, i) => ({ i, text: 'x'.repeat(i % 50) }))
-    await fill(...records)
+    await appendRecords(...records)
+
     expect((await readNdjson(file())).records).toEqual(records)
   })
 
   it('reports a full disk when it is closed', async () => {
     const writer = await NdjsonWriter.open('/dev/full')
     writer.write({ a: 1 })
+
     await expect(writer.close()).rejects.toMatchObject({ problem: { code: 'Q6904' } })
     await writer.close()
   })

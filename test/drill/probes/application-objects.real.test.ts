@@ -13,7 +13,7 @@ const cluster = defaultCluster()
 describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'a probe and the objects of a real API server',
   () => {
-    let store: EtcdCluster
+    let etcd: EtcdCluster
     let server: ApiServer
     let webIp: string
     const create = (kind, name, spec, metadata = { namespace: 'shop' }) =>
@@ -22,12 +22,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const locate = (url) => locateProbe(server.client, cluster, parseProbes([url])[0])
     const observe = async (url) => observeApplication(server.client, cluster, await locate(url))
 
-    const pod = async (name, app, nodeName, status, more = {}, container = {}) => {
+    const createPod = async (name, app, nodeName, status, podSpec = {}, container = {}) => {
       const containers = [{ name: 'c', image: 'none.invalid/none', ...container }]
       await create(
         'Pod',
         name,
-        { nodeName, containers, ...more },
+        { nodeName, containers, ...podSpec },
         { namespace: 'shop', labels: { app } },
       )
 
@@ -37,8 +37,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const ready = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), store)
+      etcd = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), etcd)
       await create('Namespace', 'shop', {}, {})
       await create('ServiceAccount', 'default')
 
@@ -57,25 +57,25 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       }
       await create('Service', 'headless', { clusterIP: 'None', ports: [{ port: 80 }] })
 
-      const size = { accessModes: ['ReadWriteOnce'] }
+      const access = { accessModes: ['ReadWriteOnce'] }
       await create(
         'PersistentVolume',
         'disk',
-        { ...size, capacity: { storage: '1Gi' }, hostPath: { path: '/srv' } },
+        { ...access, capacity: { storage: '1Gi' }, hostPath: { path: '/srv' } },
         {},
       )
 
       await create('PersistentVolumeClaim', 'data', {
-        ...size,
+        ...access,
         volumeName: 'disk',
         resources: { requests: { storage: '1Gi' } },
       })
 
-      const probed = { readinessProbe: { tcpSocket: { port: 80 } } }
-      await pod('web-1', 'web', 'w-1', ready, {}, probed)
-      await pod('web-2', 'web', 'w-2', ready, {}, probed)
-      await pod('web-old', 'web', 'w-2', { phase: 'Failed' })
-      await pod('db-0', 'db', 'w-2', ready, {
+      const withReadinessProbe = { readinessProbe: { tcpSocket: { port: 80 } } }
+      await createPod('web-1', 'web', 'w-1', ready, {}, withReadinessProbe)
+      await createPod('web-2', 'web', 'w-2', ready, {}, withReadinessProbe)
+      await createPod('web-old', 'web', 'w-2', { phase: 'Failed' })
+      await createPod('db-0', 'db', 'w-2', ready, {
         volumes: [{ name: 'd', persistentVolumeClaim: { claimName: 'data' } }],
       })
 
@@ -88,12 +88,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         state: { waiting: { reason: 'ImagePullBackOff' } },
       }
 
-      await pod('new-0', 'new', 'w-1', { containerStatuses: [waiting] })
+      await createPod('new-0', 'new', 'w-1', { containerStatuses: [waiting] })
     })
 
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcd?.stop()
     })
 
     it('reaches a Service from pods, by each of its names and by its cluster IP', async () => {
@@ -140,7 +140,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     it('says why an application is not ready', async () => {
       const series = (sample) => [{ samples: Array(5).fill(sample) }]
-      const [refused, answered] = [
+      const [refusedSeries, successfulSeries] = [
         series({ ok: false, why: 'connect refused' }),
         series({ ok: true }),
       ]
@@ -149,14 +149,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         await observe('http://web.shop/'),
       ]
 
-      expect(explainApplicationNotReady(starting, undefined, refused, true)).toBe(
+      expect(explainApplicationNotReady(starting, undefined, refusedSeries, true)).toBe(
         '5 of 5 requests failed (connect refused); pod new-0 is not ready (ImagePullBackOff)',
       )
       expect(
         explainApplicationNotReady(
           await observe('tcp://empty.shop:5432'),
           undefined,
-          refused,
+          refusedSeries,
           true,
         ),
       ).toContain('no pod has the labels')
@@ -164,10 +164,10 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         'no request could be sent',
       )
 
-      const halved = { ...web, replicas: [web.replicas[0], ...starting.replicas] }
+      const halfReady = { ...web, replicas: [web.replicas[0], ...starting.replicas] }
       expect([
-        explainApplicationNotReady(halved, web, answered, true),
-        explainApplicationNotReady(halved, halved, answered, true),
+        explainApplicationNotReady(halfReady, web, successfulSeries, true),
+        explainApplicationNotReady(halfReady, halfReady, successfulSeries, true),
       ]).toEqual([expect.stringContaining('new-0'), undefined])
     })
   },

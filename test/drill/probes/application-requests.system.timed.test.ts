@@ -18,15 +18,15 @@ const server = createServer((request, response) => {
   else if (request.url !== '/mute') response.writeHead(Number(request.url.slice(1, 4))).end()
 })
 
-const closed = createServer()
+const closedServer = createServer()
 const ports = {}
-let tls: Server
+let tlsServer: Server
 
-const listen = (one) =>
-  new Promise((resolve) => one.listen(0, '127.0.0.1', () => resolve(one.address().port)))
+const listen = (listener) =>
+  new Promise((resolve) => listener.listen(0, '127.0.0.1', () => resolve(listener.address().port)))
 
 beforeAll(async () => {
-  const made = [
+  const opensslArgs = [
     'req',
     '-x509',
     '-newkey',
@@ -40,24 +40,24 @@ beforeAll(async () => {
     '-',
   ]
 
-  const { stdout: pem } = await runProcess(['openssl', ...made])
-  tls = createTlsServer({ key: pem, cert: pem }, (_, response) => response.end())
+  const { stdout: pem } = await runProcess(['openssl', ...opensslArgs])
+  tlsServer = createTlsServer({ key: pem, cert: pem }, (_, response) => response.end())
   Object.assign(ports, {
     open: await listen(server),
-    closed: await listen(closed),
-    tls: await listen(tls),
+    closed: await listen(closedServer),
+    tls: await listen(tlsServer),
   })
 
-  closed.close()
+  closedServer.close()
 })
 
 afterAll(() => {
   server.closeAllConnections()
   server.close()
-  tls.close()
+  tlsServer.close()
 })
 
-const expected = () => ({
+const getExpectedResults = () => ({
   [`http://127.0.0.1:${ports.open}/200?$(x)`]: 'ok',
   [`http://127.0.0.1:${ports.open}/302`]: 'ok',
   [`http://127.0.0.1:${ports.open}/endless`]: 'ok',
@@ -68,33 +68,33 @@ const expected = () => ({
   [`tcp://127.0.0.1:${ports.closed}`]: 'connect refused',
 })
 
-const latest = (samples = []) => samples.at(-1) && (samples.at(-1).why ?? 'ok')
+const getLatestOutcome = (samples = []) => samples.at(-1) && (samples.at(-1).why ?? 'ok')
 
 it('sends requests from this computer, and verifies certificates', async () => {
-  const all = {
-    ...expected(),
+  const expectedResults = {
+    ...getExpectedResults(),
     [`https://127.0.0.1:${ports.tls}/`]: 'answer DEPTH_ZERO_SELF_SIGNED_CERT',
   }
 
   const sender = probeFromComputer(
-    async (...to) => (await dialDirectly(...to)).pause(),
-    parseProbes(Object.keys(all)),
+    async (...dialArgs) => (await dialDirectly(...dialArgs)).pause(),
+    parseProbes(Object.keys(expectedResults)),
     200,
   )
 
   const results = () =>
     Object.fromEntries(
-      sender.series(0, Infinity).map(({ probe, samples }) => [probe, latest(samples)]),
+      sender.series(0, Infinity).map(({ probe, samples }) => [probe, getLatestOutcome(samples)]),
     )
 
   onTestFinished(sender.stop)
-  await expect.poll(results, { timeout: 30_000 }).toEqual(all)
+  await expect.poll(results, { timeout: 30_000 }).toEqual(expectedResults)
   expect([...hosts]).toEqual([`127.0.0.1:${ports.open}`])
 })
 
 it('gets the same results from the agent on a machine', async () => {
-  const probes = parseProbes(Object.keys(expected()))
-  const [told, clock, stop] = [
+  const probes = parseProbes(Object.keys(getExpectedResults()))
+  const [agentResults, clock, stop] = [
     new AgentResults(() => 200),
     new MachineClock(true, 0),
     new AbortController(),
@@ -106,18 +106,20 @@ it('gets the same results from the agent on a machine', async () => {
   const agent = runProcess(['sh', '-s'], {
     stdin,
     signal: stop.signal,
-    onLine: (line) => told.line(line, clock),
+    onLine: (line) => agentResults.line(line, clock),
   }).catch(() => undefined)
 
   const results = () =>
-    Object.fromEntries(probes.map(({ url }, i) => [url, latest(told.samples.get(`k${i}`))]))
+    Object.fromEntries(
+      probes.map(({ url }, i) => [url, getLatestOutcome(agentResults.samples.get(`k${i}`))]),
+    )
 
   try {
-    await expect.poll(results, { timeout: 30_000 }).toEqual(expected())
+    await expect.poll(results, { timeout: 30_000 }).toEqual(getExpectedResults())
   } finally {
     stop.abort()
     await agent
   }
 
-  expect(told.notes).toEqual([])
+  expect(agentResults.notes).toEqual([])
 })

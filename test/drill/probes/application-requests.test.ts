@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest'
 import { parseProbes } from '../../../src/drill/probes/application/probe.js'
-import { getProblemTexts as describeProblem } from '../../../src/model/codes.js'
+import { getProblemTexts } from '../../../src/model/codes.js'
 
 describe('a URL of --probe', () => {
-  it('gets its usual form, once', () => {
-    const typed = [
+  it('is normalized and deduplicated', () => {
+    const inputs = [
       ' HTTP://Web.Shop.svc:80 ',
       'http://web.shop.svc/#top',
       'tcp://DB:5432/',
       'https://a.example/x y?z=1',
     ]
 
-    expect(parseProbes(typed).map(({ url, port, path }) => [url, port, path])).toEqual([
+    expect(parseProbes(inputs).map(({ url, port, path }) => [url, port, path])).toEqual([
       ['http://web.shop.svc/', 80, '/'],
       ['tcp://db:5432', 5432, '/'],
       ['https://a.example/x%20y?z=1', 443, '/x%20y?z=1'],
@@ -36,7 +36,7 @@ describe('a URL of --probe', () => {
     try {
       parseProbes([text])
     } catch (error) {
-      message = describeProblem(error.problem).message
+      message = getProblemTexts(error.problem).message
     }
 
     expect(message).toContain(reason)

@@ -6,21 +6,21 @@ import { monotonicMs } from '../../../src/base/clock.js'
 import { type PlainResponse, sendHttp1Request } from '../../../src/drill/probes/clients/http1.js'
 import { neverMs } from '../../never.js'
 
-const head = 'HTTP/1.1 200 OK\r\n'
-const whole = `${head}Content-Length: 2\r\n\r\nok`
-const half = `${head}Content-Length: 20\r\n\r\nok`
+const statusLine = 'HTTP/1.1 200 OK\r\n'
+const fullResponse = `${statusLine}Content-Length: 2\r\n\r\nok`
+const partialResponse = `${statusLine}Content-Length: 20\r\n\r\nok`
 let client: Socket
 
 /** Waits until the client has read the first part of a response. */
-const received = async (): Promise<void> => {
+const waitForFirstBytes = async (): Promise<void> => {
   while (client.bytesRead === 0) await setImmediate()
 }
 
-let behave: (socket: Socket) => void
+let onRequest: (socket: Socket) => void
 
 const server = createServer((socket) => {
   socket.on('error', () => undefined)
-  socket.on('data', () => behave(socket))
+  socket.on('data', () => onRequest(socket))
 })
 
 beforeAll(async () => {
@@ -41,53 +41,60 @@ const query = (socket: Socket, withinMs = neverMs): Promise<PlainResponse> =>
   sendHttp1Request(socket, { method: 'GET', path: '/', host: 'x' }, monotonicMs() + withinMs)
 
 describe('one request on an open connection', () => {
-  const responses: [what: string, act: (socket: Socket) => void, answer: PlainResponse][] = [
-    ['by length', (s) => s.write(whole), { status: 200, body: 'ok', keep: true }],
+  const responses: [title: string, respond: (socket: Socket) => void, expected: PlainResponse][] = [
+    ['by length', (peer) => peer.write(fullResponse), { status: 200, body: 'ok', keep: true }],
     [
       'in chunks',
-      (s) => s.write(`${head}Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n`),
+      (peer) => peer.write(`${statusLine}Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n`),
       { status: 200, body: 'ok', keep: true },
     ],
     [
       'up to the end of the connection',
-      (s) => s.end(`${head}\r\nok`),
+      (peer) => peer.end(`${statusLine}\r\nok`),
       { status: 200, body: 'ok', keep: false },
     ],
     [
       'after a 100',
-      (s) => s.write(`HTTP/1.1 100 Continue\r\n\r\n${whole}`),
+      (peer) => peer.write(`HTTP/1.1 100 Continue\r\n\r\n${fullResponse}`),
       { status: 200, body: 'ok', keep: true },
     ],
     [
       'without a body',
-      (s) => s.write('HTTP/1.1 204 No Content\r\n\r\n'),
+      (peer) => peer.write('HTTP/1.1 204 No Content\r\n\r\n'),
       { status: 204, body: '', keep: true },
     ],
   ]
 
-  it.each(responses)('reads a response %s', async (_, act, response) => {
-    behave = act
+  it.each(responses)('reads a response %s', async (_, respond, response) => {
+    onRequest = respond
     const socket = await dial()
+
     expect(await query(socket)).toEqual(response)
     socket.destroy()
   })
 
-  const failures: [what: string, act: (socket: Socket) => void, failure: string][] = [
-    ['closed without an answer', (s) => s.end(), 'answer closed'],
-    ['reset without an answer', (s) => s.resetAndDestroy(), 'answer reset'],
-    ['closed in the middle of the headers', (s) => s.end(`${head}Content-Le`), 'answer closed'],
-    ['closed in the middle of the body', (s) => s.end(half), 'body closed'],
+  const failures: [title: string, respond: (socket: Socket) => void, failure: string][] = [
+    ['closed without a response', (peer) => peer.end(), 'answer closed'],
+    ['reset without a response', (peer) => peer.resetAndDestroy(), 'answer reset'],
+    [
+      'closed in the middle of the headers',
+      (peer) => peer.end(`${statusLine}Content-Le`),
+      'answer closed',
+    ],
+    ['closed in the middle of the body', (peer) => peer.end(partialResponse), 'body closed'],
     [
       'reset in the middle of the body',
-      (s) => s.write(half, () => received().then(() => s.resetAndDestroy())),
+      (peer) =>
+        peer.write(partialResponse, () => waitForFirstBytes().then(() => peer.resetAndDestroy())),
       'body reset',
     ],
-    ['that of another protocol', (s) => s.write('SSH-2.0-x\r\n\r\n'), 'answer no HTTP/1.1'],
+    ['that of another protocol', (peer) => peer.write('SSH-2.0-x\r\n\r\n'), 'answer no HTTP/1.1'],
   ]
 
-  it.each(failures)('reports the stage when the connection is %s', async (_, act, failure) => {
-    behave = act
+  it.each(failures)('reports the stage when the connection is %s', async (_, respond, failure) => {
+    onRequest = respond
     const socket = await dial()
+
     await expect(query(socket)).rejects.toThrow(failure)
     expect(socket.destroyed).toBe(true)
     await expect(query(socket)).rejects.toThrow('send reset')
@@ -95,33 +102,33 @@ describe('one request on an open connection', () => {
 
   it.each([
     ['answer', () => undefined],
-    ['body', (s: Socket) => s.write(half)],
-  ])('ends at its deadline in stage %s', async (stage, act) => {
-    const asked = new Promise((resolve) => {
-      behave = (s) => resolve(act(s))
+    ['body', (peer: Socket) => peer.write(partialResponse)],
+  ])('ends at its deadline in stage %s', async (stage, respond) => {
+    const requestReceived = new Promise((resolve) => {
+      onRequest = (peer) => resolve(respond(peer))
     })
     const socket = await dial()
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
 
     const failure = query(socket, 300).catch((error: Error) => error.message)
-    await asked
-    if (stage === 'body') await received()
+    await requestReceived
+    if (stage === 'body') await waitForFirstBytes()
     vi.advanceTimersByTime(300)
 
     expect(await failure).toBe(`${stage} timeout`)
   })
 
   it('leaves no unread data on a reused connection', async () => {
-    behave = (s) => s.write(whole)
+    onRequest = (peer) => peer.write(fullResponse)
     const socket = await dial()
     await query(socket)
-    const count = (): number =>
+    const countListeners = (): number =>
       socket.eventNames().reduce((sum, name) => sum + socket.listenerCount(name), 0)
 
-    const before = count()
+    const before = countListeners()
     for (let i = 0; i < 20; i++) await query(socket)
-    expect(count()).toBe(before)
+    expect(countListeners()).toBe(before)
 
     socket.destroy()
   })

@@ -40,7 +40,7 @@ beforeAll(async () => {
     serverName: 'kubernetes',
     namespace: 'drill',
     run: 'run',
-    // The target runs in this process. On one slow CPU, it does not bear more handshakes.
+    // The target runs in this process. On one slow CPU, it cannot handle more handshakes.
     rates: { ...defaultRates, newHz: 10, keptHz: 5, http2Hz: 10, directHz: 4, writeHz: 10 },
     deadlines: { ...defaultDeadlines, connectMs: 400, totalMs: 1000 },
   }
@@ -52,43 +52,45 @@ afterAll(async () => {
   api.stop()
 })
 
-const named = (all: readonly Series[], probe: string): Series => {
-  const found = all.find((one) => one.probe === probe)
-  if (!found) throw new Error(`no series ${probe}`)
-  return found
+const getSeries = (seriesList: readonly Series[], probe: string): Series => {
+  const series = seriesList.find((candidate) => candidate.probe === probe)
+  if (!series) throw new Error(`no series ${probe}`)
+  return series
 }
 
 const problems: string[] = []
 
-const begin = (more: Partial<Parameters<typeof startLoadClient>[1]> = {}): Promise<LoadClient> =>
-  startLoadClient(config, { onProblem: (text) => problems.push(text), ...more })
+const startClient = (
+  options: Partial<Parameters<typeof startLoadClient>[1]> = {},
+): Promise<LoadClient> =>
+  startLoadClient(config, { onProblem: (text) => problems.push(text), ...options })
 
-const samplesOf = (client: LoadClient, probe: string, fromMs: number): readonly Sample[] =>
-  named(client.series(fromMs, Number.POSITIVE_INFINITY), probe).samples
+const getSamples = (client: LoadClient, probe: string, fromMs: number): readonly Sample[] =>
+  getSeries(client.series(fromMs, Number.POSITIVE_INFINITY), probe).samples
 
 /** Waits for `count` matching requests that were due after `fromMs`. */
 const waitForSamples = (
   client: LoadClient,
   probe: string,
   fromMs: number,
-  matches: (one: Sample) => boolean,
+  matches: (sample: Sample) => boolean,
   count = 2,
 ) =>
   expect
-    .poll(() => samplesOf(client, probe, fromMs).filter(matches).length, { message: probe })
+    .poll(() => getSamples(client, probe, fromMs).filter(matches).length, { message: probe })
     .toBeGreaterThanOrEqual(count)
 
 /**
  * Waits for the results of all requests that are due in a period, and returns them. Fails unless
  * they keep their interval.
  */
-const allSamples = async (
+const waitForAllSamples = async (
   client: LoadClient,
   probe: string,
   fromMs: number,
   toMs: number,
 ): Promise<readonly Sample[]> => {
-  const series = (): Series => named(client.series(fromMs, toMs), probe)
+  const series = (): Series => getSeries(client.series(fromMs, toMs), probe)
 
   const longestGapMs = (): number => {
     const times = [fromMs, ...series().samples.map(({ atMs }) => atMs), toMs]
@@ -101,9 +103,11 @@ const allSamples = async (
 }
 
 /** A client for one test whose requests never time out. With `only`, it sends no other requests. */
-const beginPatient = async (only?: Partial<LoadClientConfig['rates']>): Promise<LoadClient> => {
-  const none = Object.fromEntries(Object.keys(config.rates).map((rate) => [rate, 0]))
-  const rates = only ? { ...none, ...only } : config.rates
+const startClientWithoutTimeouts = async (
+  only?: Partial<LoadClientConfig['rates']>,
+): Promise<LoadClient> => {
+  const zeroRates = Object.fromEntries(Object.keys(config.rates).map((rate) => [rate, 0]))
+  const rates = only ? { ...zeroRates, ...only } : config.rates
   const deadlines = { ...config.deadlines, connectMs: neverMs, totalMs: neverMs, pingMs: neverMs }
   const client = await startLoadClient(
     { ...config, rates, deadlines },
@@ -124,9 +128,9 @@ describe('a load client while its target fails', () => {
   const events: WatchEvent[] = []
 
   beforeAll(async () => {
-    client = await begin({
-      onOperation: (one) => operations.push(one),
-      onWatchEvent: (one) => events.push(one),
+    client = await startClient({
+      onOperation: (operation) => operations.push(operation),
+      onWatchEvent: (event) => events.push(event),
     })
     await client.beginSet('a')
   })
@@ -137,66 +141,72 @@ describe('a load client while its target fails', () => {
    * Injects a failure, and reverts it once the class and the writes have failed. Returns what was
    * measured for the class.
    */
-  const outage = async (probe: string, breakIt: () => unknown, error?: string) => {
+  const measureOutage = async (probe: string, injectFailure: () => unknown, error?: string) => {
     const fromMs = monotonicMs()
-    await waitForSamples(client, probe, fromMs, (one) => one.ok)
+    await waitForSamples(client, probe, fromMs, (sample) => sample.ok)
 
     const brokenMs = monotonicMs()
-    await breakIt()
+    await injectFailure()
 
     const refusedMs = monotonicMs()
-    let mendedMs: number
+    let revertedMs: number
     try {
       await waitForSamples(
         client,
         probe,
         refusedMs,
-        (one) => !one.ok && one.why === (error ?? one.why),
+        (sample) => !sample.ok && sample.why === (error ?? sample.why),
       )
 
-      await waitForSamples(client, 'writes', refusedMs, (one) => !one.ok)
+      await waitForSamples(client, 'writes', refusedMs, (sample) => !sample.ok)
     } finally {
-      mendedMs = monotonicMs()
+      revertedMs = monotonicMs()
       api.mode = 'ok'
       await proxy.set('open')
     }
 
     const healedMs = monotonicMs()
-    await waitForSamples(client, probe, healedMs, (one) => one.ok, 5)
-    await waitForSamples(client, 'writes', healedMs, (one) => one.ok)
+    await waitForSamples(client, probe, healedMs, (sample) => sample.ok, 5)
+    await waitForSamples(client, 'writes', healedMs, (sample) => sample.ok)
 
-    const toMs = (samplesOf(client, probe, healedMs).findLast((sample) => sample.ok)?.atMs ?? 0) + 1
-    const series = named(client.series(fromMs, toMs), probe)
+    const toMs =
+      (getSamples(client, probe, healedMs).findLast((sample) => sample.ok)?.atMs ?? 0) + 1
+    const series = getSeries(client.series(fromMs, toMs), probe)
 
     // On a busy computer, the load client marks many samples as void. That has its own test.
     const samples = series.samples.map(({ void: _, ...sample }) => sample)
-    const [felt]: ProbeResult[] = measureSeries({ ...series, samples }, { fromMs, brokenMs, toMs })
-    return { felt, samples, times: { brokenMs, refusedMs, mendedMs, healedMs } }
+    const [result]: ProbeResult[] = measureSeries(
+      { ...series, samples },
+      { fromMs, brokenMs, toMs },
+    )
+    return { result, samples, times: { brokenMs, refusedMs, revertedMs, healedMs } }
   }
 
-  const answering = (mode: TestApi['mode']) => () => {
+  const setApiMode = (mode: TestApi['mode']) => () => {
     api.mode = mode
   }
 
   it.each([
     ['refuses', () => proxy.set('refuse'), 'connect refused'],
-    ['accepts and says nothing', () => proxy.set('silent'), 'TLS timeout'],
+    ['accepts and sends nothing', () => proxy.set('silent'), 'TLS timeout'],
     ['resets', () => proxy.set('reset'), 'TLS reset'],
-    ['answers 500', answering('500'), 'HTTP 500'],
-    ['hangs after the headers', answering('after-headers'), 'body timeout'],
-    ['does not answer', answering('mute'), 'answer timeout'],
-  ])('a failure that %s is measured from its start to its end', async (_, breakIt, error) => {
-    const { felt, samples, times } = await outage('new connection', breakIt, error)
-    expect(felt.errors[error]).toBeGreaterThan(1)
+    ['responds with 500', setApiMode('500'), 'HTTP 500'],
+    ['hangs after the headers', setApiMode('after-headers'), 'body timeout'],
+    ['does not respond', setApiMode('mute'), 'answer timeout'],
+  ])('a failure that %s is measured from its start to its end', async (_, injectFailure, error) => {
+    const { result, samples, times } = await measureOutage('new connection', injectFailure, error)
+
+    expect(result.errors[error]).toBeGreaterThan(1)
     expectOutage(samples, times)
-    expect(felt.returnedMs).toBeGreaterThan(times.mendedMs)
+    expect(result.returnedMs).toBeGreaterThan(times.revertedMs)
   })
 
   it('detects an interrupted watch, and continues it without a gap', async () => {
     const before = events.length
-    const { felt } = await outage('watch', () => proxy.set('refuse'))
-    expect(felt.failed).toBeGreaterThan(1)
-    expect(felt.returnedMs).toBeDefined()
+    const { result } = await measureOutage('watch', () => proxy.set('refuse'))
+
+    expect(result.failed).toBeGreaterThan(1)
+    expect(result.returnedMs).toBeDefined()
     await expect.poll(() => events.slice(before).map((event) => event.type)).toContain('resumed')
   })
 
@@ -226,11 +236,11 @@ describe('a load client while its target fails', () => {
       { operations, watches: events, finals: [api.final('run-a')], hashes: [] },
       { budgetMs: neverMs },
     )
-    const bad = verdict.properties
+    const violations = verdict.properties
       .filter((property) => property.verdict === 'violated')
       .map((property) => `${property.property}: ${property.witness?.says}`)
 
-    expect(bad).toEqual([])
+    expect(violations).toEqual([])
     expect(verdict.counts.unknown).toBeGreaterThan(5)
     expect(verdict.counts.failed).toBeGreaterThan(5)
 
@@ -249,7 +259,7 @@ describe('a load client while its target fails', () => {
 })
 
 it('reports no failures if nothing failed', async () => {
-  const client = await beginPatient()
+  const client = await startClientWithoutTimeouts()
   await client.beginSet('quiet')
 
   const fromMs = monotonicMs()
@@ -262,11 +272,11 @@ it('reports no failures if nothing failed', async () => {
     'API server directly',
   ]
 
-  for (const probe of probes) await waitForSamples(client, probe, fromMs, (one) => one.ok, 5)
+  for (const probe of probes) await waitForSamples(client, probe, fromMs, (sample) => sample.ok, 5)
   for (const probe of probes) {
     expect([
       probe,
-      samplesOf(client, probe, fromMs).filter((sample) => !sample.ok && !sample.void),
+      getSamples(client, probe, fromMs).filter((sample) => !sample.ok && !sample.void),
     ]).toEqual([probe, []])
   }
   expect(client.figures().dropped).toBe(0)
@@ -274,69 +284,77 @@ it('reports no failures if nothing failed', async () => {
 
 it('does not count a response as a write if nothing can be written', async () => {
   api.mode = 'no-namespace'
-  const client = await beginPatient()
+  const client = await startClientWithoutTimeouts()
   await client.beginSet('nowhere')
-  await waitForSamples(client, 'writes', 0, (one) => !one.void, 10)
+  await waitForSamples(client, 'writes', 0, (sample) => !sample.void, 10)
   await waitForSamples(client, 'scheduler at work', 0, () => true)
 
-  const why = (probe: string) =>
+  const listOutcomes = (probe: string) =>
     new Set(
-      samplesOf(client, probe, 0).flatMap((sample) => (sample.void ? [] : [sample.why ?? 'ok'])),
+      getSamples(client, probe, 0).flatMap((sample) => (sample.void ? [] : [sample.why ?? 'ok'])),
     )
 
-  expect(why('writes')).toEqual(new Set(['HTTP 404']))
+  expect(listOutcomes('writes')).toEqual(new Set(['HTTP 404']))
   expect(
-    [...why('new connection'), ...why('scheduler at work')].filter((one) => one !== 'ok'),
+    [...listOutcomes('new connection'), ...listOutcomes('scheduler at work')].filter(
+      (outcome) => outcome !== 'ok',
+    ),
   ).toEqual([])
 })
 
 it('repeats a request that an HTTP/2 server rejected without processing it', async () => {
-  const client = await beginPatient({ http2Hz: 10 })
-  await waitForSamples(client, 'HTTP/2 with ping', 0, (one) => one.ok)
+  const client = await startClientWithoutTimeouts({ http2Hz: 10 })
+  await waitForSamples(client, 'HTTP/2 with ping', 0, (sample) => sample.ok)
 
-  const [{ atMs: fromMs }] = samplesOf(client, 'HTTP/2 with ping', 0)
+  const [{ atMs: fromMs }] = getSamples(client, 'HTTP/2 with ping', 0)
   for (let i = 0; i < 3; i++) {
     api.refuse = 1
     await expect.poll(() => api.refuse).toBe(0)
-    const samples = await allSamples(client, 'HTTP/2 with ping', fromMs, monotonicMs() + 200)
+    const samples = await waitForAllSamples(client, 'HTTP/2 with ping', fromMs, monotonicMs() + 200)
     expect(samples.filter((sample) => !sample.ok)).toEqual([])
   }
 })
 
 it('retries a failed request, and records the outcome of both attempts', async () => {
-  const client = await beginPatient({ newHz: 10 })
+  const client = await startClientWithoutTimeouts({ newHz: 10 })
   api.fail = 1
-  await waitForSamples(client, 'new connection', 0, (one) => !one.ok, 1)
-  expect(samplesOf(client, 'new connection', 0).filter((sample) => !sample.ok)).toMatchObject([
+  await waitForSamples(client, 'new connection', 0, (sample) => !sample.ok, 1)
+  expect(getSamples(client, 'new connection', 0).filter((sample) => !sample.ok)).toMatchObject([
     { why: 'HTTP 500', retryOk: true },
   ])
 
   api.mode = '500'
-  await waitForSamples(client, 'new connection', monotonicMs(), (one) => one.retryOk === false)
+  await waitForSamples(
+    client,
+    'new connection',
+    monotonicMs(),
+    (sample) => sample.retryOk === false,
+  )
 })
 
 it('keeps its rate while a server is slow', async () => {
-  const client = await beginPatient({ newHz: 10 })
+  const client = await startClientWithoutTimeouts({ newHz: 10 })
   api.mode = 'late'
 
   const fromMs = monotonicMs()
-  const samples = await allSamples(client, 'new connection', fromMs, fromMs + 1000)
+  const samples = await waitForAllSamples(client, 'new connection', fromMs, fromMs + 1000)
+
   expect(samples.length).toBeLessThanOrEqual(11)
   expect(samples.filter((sample) => !sample.ok || sample.tookMs < 290)).toEqual([])
 })
 
 it('changes its rates on request, and describes each period with its own interval', async () => {
-  const client = await beginPatient({ newHz: 10 })
+  const client = await startClientWithoutTimeouts({ newHz: 10 })
   const beforeMs = monotonicMs()
   await client.setRates({ ...config.rates, newHz: 5 })
 
   const fromMs = monotonicMs()
   const intervalAt = (atMs: number): number =>
-    named(client.series(atMs, atMs), 'new connection').intervalMs
+    getSeries(client.series(atMs, atMs), 'new connection').intervalMs
 
   expect([beforeMs, fromMs].map(intervalAt)).toEqual([100, 200])
 
-  const samples = await allSamples(client, 'new connection', fromMs, fromMs + 1000)
+  const samples = await waitForAllSamples(client, 'new connection', fromMs, fromMs + 1000)
   expect(
     new Set(samples.slice(1).map((sample, i) => Math.round(sample.atMs - samples[i].atMs))),
   ).toEqual(new Set([200]))
@@ -344,7 +362,7 @@ it('changes its rates on request, and describes each period with its own interva
 
 it('has no real-time priority, which would starve a cluster on the same computer', async () => {
   await goAhead(false)
-  const client = await begin()
+  const client = await startClient()
   await goAhead(true)
 
   const policy = readFileSync(`/proc/${client.pid}/stat`, 'utf8').split(' ')[40]
@@ -353,7 +371,7 @@ it('has no real-time priority, which would starve a cluster on the same computer
 })
 
 it('ignores samples from periods in which it did not run itself', async () => {
-  const client = await beginPatient({ newHz: 10 })
+  const client = await startClientWithoutTimeouts({ newHz: 10 })
   process.kill(client.pid, 'SIGSTOP')
   await expect
     .poll(() => readFileSync(`/proc/${client.pid}/status`, 'utf8'))
@@ -363,23 +381,32 @@ it('ignores samples from periods in which it did not run itself', async () => {
   await sleep(700)
 
   // Taken before the signal, because the load client may continue before the call returns.
-  const goneOnMs = monotonicMs()
+  const resumedMs = monotonicMs()
   process.kill(client.pid, 'SIGCONT')
 
-  const inside = await allSamples(client, 'new connection', stoppedMs + 5, goneOnMs - 125)
-  expect(inside.length).toBeGreaterThan(3)
-  expect(inside.filter((one) => one.void !== true)).toEqual([])
+  const stalledSamples = await waitForAllSamples(
+    client,
+    'new connection',
+    stoppedMs + 5,
+    resumedMs - 125,
+  )
+  expect(stalledSamples.length).toBeGreaterThan(3)
+  expect(stalledSamples.filter((sample) => sample.void !== true)).toEqual([])
 
-  const series = named(client.series(stoppedMs + 5, goneOnMs - 125), 'new connection')
-  const [felt] = measureSeries(series, { fromMs: stoppedMs, brokenMs: stoppedMs, toMs: goneOnMs })
-  expect(felt).toMatchObject({ total: 0, voided: inside.length })
+  const series = getSeries(client.series(stoppedMs + 5, resumedMs - 125), 'new connection')
+  const [result] = measureSeries(series, {
+    fromMs: stoppedMs,
+    brokenMs: stoppedMs,
+    toMs: resumedMs,
+  })
+  expect(result).toMatchObject({ total: 0, voided: stalledSamples.length })
 
   // Samples outside that period count.
-  await waitForSamples(client, 'new connection', goneOnMs, (one) => !one.void)
+  await waitForSamples(client, 'new connection', resumedMs, (sample) => !sample.void)
   await expect.poll(() => client.figures().delayMaxMs).toBeGreaterThan(300)
 })
 
-it('ends if its parent process is killed, and keeps keys out of its command line', async () => {
+it('exits if its parent process is killed, and keeps keys out of its command line', async () => {
   const parent = `import { startLoadClient } from ${JSON.stringify(packageFile('dist/drill/probes/clients/start.js'))}
 const client = await startLoadClient(JSON.parse(process.env.CONFIG))
 console.log(client.pid)
@@ -402,7 +429,7 @@ setInterval(() => {}, 1000)
 })
 
 it('reports that it was killed, and rejects commands afterwards', async () => {
-  const client = await begin()
+  const client = await startClient()
   process.kill(client.pid, 'SIGKILL')
   expect(await client.ended).toContain('SIGKILL')
   await expect(client.beginSet('b')).rejects.toMatchObject({ problem: { code: 'Q6502' } })
@@ -411,7 +438,7 @@ it('reports that it was killed, and rejects commands afterwards', async () => {
 })
 
 it('loses only the endpoint while its path is cut', async () => {
-  const client = await begin()
+  const client = await startClient()
   onTestFinished(() => client.stop())
   await waitForSamples(client, 'HTTP/2 with ping', 0, ({ ok }) => ok)
   await client.cutPath(true)
@@ -419,14 +446,14 @@ it('loses only the endpoint while its path is cut', async () => {
   const cutMs = monotonicMs()
   for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) {
     await waitForSamples(client, probe, cutMs, ({ ok }) => !ok)
-    expect(samplesOf(client, probe, cutMs).filter(({ ok }) => ok)).toEqual([])
+    expect(getSamples(client, probe, cutMs).filter(({ ok }) => ok)).toEqual([])
   }
 
   await waitForSamples(client, 'API server directly', cutMs, ({ ok }) => ok)
   await client.cutPath(false)
 
-  const mendedMs = monotonicMs()
+  const revertedMs = monotonicMs()
   for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) {
-    await waitForSamples(client, probe, mendedMs, ({ ok }) => ok)
+    await waitForSamples(client, probe, revertedMs, ({ ok }) => ok)
   }
 })

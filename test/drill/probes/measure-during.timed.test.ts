@@ -26,11 +26,11 @@ beforeAll(async () => {
   endpoint = new FaultyProxy(api.port)
   await endpoint.open()
 
-  const all = defaultCluster()
+  const defaults = defaultCluster()
   const cluster: Cluster = {
-    ...all,
-    machines: all.machines.filter((machine) => !machine.roles.includes('worker')),
-    endpoint: { ...all.endpoint, address: '127.0.0.1', port: endpoint.port },
+    ...defaults,
+    machines: defaults.machines.filter((machine) => !machine.roles.includes('worker')),
+    endpoint: { ...defaults.endpoint, address: '127.0.0.1', port: endpoint.port },
   }
 
   // All API server addresses lead to the one of this test.
@@ -47,10 +47,10 @@ afterAll(async () => {
 })
 
 /**
- * Waits until the clients have connected at so many different times. A short stall cannot make all
- * of these samples void.
+ * Waits until the clients have connected at this many different times. A short stall cannot make
+ * all of these samples void.
  */
-const connecting = async (times: number): Promise<void> => {
+const waitForConnections = async (times: number): Promise<void> => {
   for (let i = 0; i < times; i++) {
     const before = endpoint.accepted
     await expect.poll(() => endpoint.accepted).toBeGreaterThan(before)
@@ -60,15 +60,15 @@ const connecting = async (times: number): Promise<void> => {
 it('reports the effect on clients during the work, and cleans up', async () => {
   const { result, felt, load, incomplete } = await measureDuring(access, async () => {
     await endpoint.set('reset')
-    await connecting(30)
+    await waitForConnections(30)
     await endpoint.set('open')
-    await connecting(10)
+    await waitForConnections(10)
 
     return 'done'
   })
 
   expect([result, incomplete]).toEqual(['done', undefined])
-  expect(felt.map((one) => one.probe)).toEqual([
+  expect(felt.map((row) => row.probe)).toEqual([
     'new connection',
     'new connection, one retry',
     'writes',
@@ -85,7 +85,7 @@ it('reports the effect on clients during the work, and cleans up', async () => {
   expect(api.namespaces()).toEqual([])
 })
 
-it('stays at its gentlest pace if the cluster answers slowly', async () => {
+it('stays at its lowest pace if the cluster responds slowly', async () => {
   api.mode = 'late'
   const { load } = await measureDuring(access, async () => undefined, {
     baselineMs: 0,
@@ -108,36 +108,36 @@ it('throws the error of the work, and still cleans up', async () => {
 })
 
 it('does not start the work after an earlier abort', async () => {
-  let begun = false
+  let hasStarted = false
 
   const work = async (): Promise<void> => {
-    begun = true
+    hasStarted = true
   }
 
   await expect(
     measureDuring(access, work, { signal: AbortSignal.abort(new Error('interrupted')) }),
   ).rejects.toThrow('interrupted')
-  expect([begun, api.namespaces()]).toEqual([false, []])
+  expect([hasStarted, api.namespaces()]).toEqual([false, []])
 })
 
 it('removes the namespace of a killed measurement, and no other', async () => {
-  const gone = spawn('true')
-  await new Promise((resolve) => gone.once('close', resolve))
+  const exitedProcess = spawn('true')
+  await new Promise((resolve) => exitedProcess.once('close', resolve))
 
   const client = [...access.connections.apiServers.values()][0]
 
-  const leave = (name: string, usedBy: string) =>
+  const createNamespace = (name: string, usedBy: string) =>
     client?.apply({
       apiVersion: 'v1',
       kind: 'Namespace',
       metadata: { name, labels: { 'quorate.dev/drill': 'true', 'quorate.dev/used-by': usedBy } },
     })
 
-  expect(existsSync(`/proc/${gone.pid}`)).toBe(false)
+  expect(existsSync(`/proc/${exitedProcess.pid}`)).toBe(false)
 
-  await leave('killed', `${hostname()}.${gone.pid}`)
-  await leave('at-work', `${hostname()}.${process.pid}`)
-  await leave('elsewhere', `another-computer.${gone.pid}`)
+  await createNamespace('killed', `${hostname()}.${exitedProcess.pid}`)
+  await createNamespace('at-work', `${hostname()}.${process.pid}`)
+  await createNamespace('elsewhere', `another-computer.${exitedProcess.pid}`)
 
   const remove = await createDrillNamespace(access, 'own')
   expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere', 'own'])
@@ -147,12 +147,12 @@ it('removes the namespace of a killed measurement, and no other', async () => {
 })
 
 it('reports that the API does not respond, with the next command', async () => {
-  const dead = {
+  const unreachableCluster = {
     ...access,
     connections: { ...access.connections, anyServer: new ApiServerPool([]) },
   }
 
-  await expect(createDrillNamespace(dead, 'x', 400)).rejects.toMatchObject({
+  await expect(createDrillNamespace(unreachableCluster, 'x', 400)).rejects.toMatchObject({
     problem: { code: 'Q6503', data: { cluster: access.cluster.name } },
   })
 })

@@ -14,31 +14,39 @@ import {
   buildProbeLane,
 } from '../../../src/drill/probes/timeline.js'
 
-/** Samples at 50 Hz from time 0. `bad` returns the reason of a failure. */
-const seriesOf = (
+/** Samples at 50 Hz from time 0. `getFailure` returns the reason of a failure. */
+const buildSeries = (
   count: number,
-  bad: (atMs: number) => string | undefined,
-  more: Partial<Series> = {},
+  getFailure: (atMs: number) => string | undefined,
+  overrides: Partial<Series> = {},
 ): Series => ({
   probe: 'new connection',
   intervalMs: 20,
   ownDelayMs: 2,
   samples: Array.from({ length: count }, (_, i) => {
-    const why = bad(i * 20)
-    return { atMs: i * 20, tookMs: 5, ok: why === undefined, ...(why === undefined ? {} : { why }) }
+    const reason = getFailure(i * 20)
+    return {
+      atMs: i * 20,
+      tookMs: 5,
+      ok: reason === undefined,
+      ...(reason === undefined ? {} : { why: reason }),
+    }
   }),
-  ...more,
+  ...overrides,
 })
 
 const phases = { fromMs: 0, brokenMs: 1000, healedMs: 4000, toMs: 6000 }
-const only = (series: Series) => measureSeries(series, phases)[0]
+const measureFault = (series: Series) => measureSeries(series, phases)[0]
 
 describe('measure', () => {
   it('measures an outage from its first failure to the next success', () => {
-    const felt = only(
-      seriesOf(300, (at) => (at >= 1500 && at < 2200 ? 'connect refused' : undefined)),
+    const result = measureFault(
+      buildSeries(300, (timeMs) =>
+        timeMs >= 1500 && timeMs < 2200 ? 'connect refused' : undefined,
+      ),
     )
-    expect(felt).toMatchObject({
+
+    expect(result).toMatchObject({
       longestMs: 700,
       spanMs: 700,
       count: 1,
@@ -47,71 +55,78 @@ describe('measure', () => {
       voided: 0,
       returnedMs: 2205,
     })
-    expect(felt?.errors).toEqual({ 'connect refused': 35 })
-    expect(felt?.uncertaintyMs).toBe(22)
+    expect(result?.errors).toEqual({ 'connect refused': 35 })
+    expect(result?.uncertaintyMs).toBe(22)
   })
 
   it('distinguishes many failed requests from one long outage', () => {
-    const felt = only(
-      seriesOf(300, (at) =>
-        at >= 1500 && at < 3000 && (at / 20) % 3 === 0 ? 'answer reset' : undefined,
+    const result = measureFault(
+      buildSeries(300, (timeMs) =>
+        timeMs >= 1500 && timeMs < 3000 && (timeMs / 20) % 3 === 0 ? 'answer reset' : undefined,
       ),
     )
 
     // 75, 78, ... 147: separate failures, all in one outage.
-    expect(felt).toMatchObject({ longestMs: 20, count: 1, spanMs: 1460 })
+    expect(result).toMatchObject({ longestMs: 20, count: 1, spanMs: 1460 })
   })
 
   it('separates outages with enough successes between them', () => {
-    const series = seriesOf(300, (at) => (at === 1500 || at === 2000 ? 'TLS reset' : undefined))
-    expect(only(series)).toMatchObject({ count: 2, longestMs: 20, spanMs: 520, failed: 2 })
+    const series = buildSeries(300, (timeMs) =>
+      timeMs === 1500 || timeMs === 2000 ? 'TLS reset' : undefined,
+    )
+
+    expect(measureFault(series)).toMatchObject({ count: 2, longestMs: 20, spanMs: 520, failed: 2 })
   })
 
   it('assigns an outage during the revert to the fault, and later ones to the revert', () => {
-    const series = seriesOf(300, (at) =>
-      at >= 3900 && at < 4300
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 3900 && timeMs < 4300
         ? 'connect timeout'
-        : at >= 5000 && at < 5100
+        : timeMs >= 5000 && timeMs < 5100
           ? 'answer reset'
           : undefined,
     )
 
-    const [own, undo] = measureSeries(series, phases)
-    expect(own).toMatchObject({ longestMs: 400, returnedMs: 4305 })
-    expect(undo).toMatchObject({ probe: 'new connection (undo)', longestMs: 100, failed: 5 })
+    const [faultResult, undoResult] = measureSeries(series, phases)
+    expect(faultResult).toMatchObject({ longestMs: 400, returnedMs: 4305 })
+    expect(undoResult).toMatchObject({ probe: 'new connection (undo)', longestMs: 100, failed: 5 })
   })
 
   it('counts requests that the revert interrupted', () => {
-    const answered = seriesOf(300, (at) =>
-      at >= 1000 && at < 1300
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 1000 && timeMs < 1300
         ? 'TLS timeout'
-        : at >= 3960 && at < 4100
+        : timeMs >= 3960 && timeMs < 4100
           ? 'answer reset'
           : undefined,
     )
 
-    const samples = answered.samples.map((sample) => ({ ...sample, tookMs: sample.ok ? 60 : 80 }))
-    const [own, undo] = measureSeries({ ...answered, samples }, phases)
-    expect(own).toMatchObject({ spanMs: 300, failed: 15 })
-    expect(undo).toMatchObject({ probe: 'new connection (undo)', failed: 7 })
+    const samples = series.samples.map((sample) => ({ ...sample, tookMs: sample.ok ? 60 : 80 }))
+    const [faultResult, undoResult] = measureSeries({ ...series, samples }, phases)
+    expect(faultResult).toMatchObject({ spanMs: 300, failed: 15 })
+    expect(undoResult).toMatchObject({ probe: 'new connection (undo)', failed: 7 })
   })
 
   it('ignores void samples within an outage', () => {
-    const series = seriesOf(300, (at) => (at >= 1500 && at < 2200 ? 'connect refused' : undefined))
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 1500 && timeMs < 2200 ? 'connect refused' : undefined,
+    )
     const samples = series.samples.map((sample) =>
       sample.atMs >= 1600 && sample.atMs < 2000 ? { ...sample, void: true as const } : sample,
     )
 
-    expect(only({ ...series, samples })).toMatchObject({ spanMs: 700, voided: 0 })
+    expect(measureFault({ ...series, samples })).toMatchObject({ spanMs: 700, voided: 0 })
 
     const outside = series.samples.map((sample) =>
       sample.atMs >= 3000 && sample.atMs < 3100 ? { ...sample, void: true as const } : sample,
     )
-    expect(only({ ...series, samples: outside })).toMatchObject({ voided: 5 })
+    expect(measureFault({ ...series, samples: outside })).toMatchObject({ voided: 5 })
   })
 
   it('counts a request that succeeded only because of the revert as a recovery by it', () => {
-    const series = seriesOf(300, (at) => (at >= 1000 && at < 3000 ? 'answer timeout' : undefined))
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 1000 && timeMs < 3000 ? 'answer timeout' : undefined,
+    )
     // Due while the fault was active, with a timeout long enough to succeed after it.
     const samples = series.samples.map((sample) =>
       sample.atMs >= 3000 && sample.atMs < 4100
@@ -119,19 +134,22 @@ describe('measure', () => {
         : sample,
     )
 
-    const [own, undo] = measureSeries({ ...series, samples }, phases)
-    expect(own).toMatchObject({ spanMs: 2000, returnedMs: 4100 })
-    expect(undo).toBeUndefined()
+    const [faultResult, undoResult] = measureSeries({ ...series, samples }, phases)
+    expect(faultResult).toMatchObject({ spanMs: 2000, returnedMs: 4100 })
+    expect(undoResult).toBeUndefined()
   })
 
   it('has no recovery if there was none', () => {
-    const felt = only(seriesOf(300, (at) => (at >= 2000 ? 'connect timeout' : undefined)))
-    expect(felt?.returnedMs).toBeUndefined()
-    expect(felt?.longestMs).toBe(4000)
+    const result = measureFault(
+      buildSeries(300, (timeMs) => (timeMs >= 2000 ? 'connect timeout' : undefined)),
+    )
+
+    expect(result?.returnedMs).toBeUndefined()
+    expect(result?.longestMs).toBe(4000)
   })
 
   it('includes requests that were running when the fault started, and no earlier ones', () => {
-    const series = seriesOf(300, () => undefined)
+    const series = buildSeries(300, () => undefined)
     const samples = series.samples.map((sample) =>
       sample.atMs === 980
         ? { ...sample, ok: false, why: 'answer reset', tookMs: 30 }
@@ -140,7 +158,7 @@ describe('measure', () => {
           : sample,
     )
 
-    expect(only({ ...series, samples })).toMatchObject({
+    expect(measureFault({ ...series, samples })).toMatchObject({
       failed: 1,
       errors: { 'answer reset': 1 },
       longestMs: 20,
@@ -148,12 +166,14 @@ describe('measure', () => {
   })
 
   it('draws no conclusions from void samples', () => {
-    const series = seriesOf(300, (at) => (at >= 2000 && at < 2500 ? 'TLS timeout' : undefined))
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 2000 && timeMs < 2500 ? 'TLS timeout' : undefined,
+    )
     const samples = series.samples.map(
       (sample): Sample => (sample.ok ? sample : { ...sample, void: true }),
     )
 
-    expect(only({ ...series, samples })).toMatchObject({
+    expect(measureFault({ ...series, samples })).toMatchObject({
       failed: 0,
       longestMs: 0,
       voided: 25,
@@ -175,12 +195,14 @@ describe('measure', () => {
   })
 
   it('counts a retry only if it succeeded', () => {
-    const series = seriesOf(300, (at) => (at >= 1500 && at < 2000 ? 'connect refused' : undefined))
+    const series = buildSeries(300, (timeMs) =>
+      timeMs >= 1500 && timeMs < 2000 ? 'connect refused' : undefined,
+    )
     const samples = series.samples.map((sample) =>
       sample.ok ? sample : { ...sample, retryOk: sample.atMs >= 1600 },
     )
 
-    expect(only(withOneRetry({ ...series, samples }))).toMatchObject({
+    expect(measureFault(withOneRetry({ ...series, samples }))).toMatchObject({
       probe: 'new connection, one retry',
       failed: 5,
       longestMs: 100,
@@ -189,22 +211,24 @@ describe('measure', () => {
 
   it('contains the server of a class with several', () => {
     expect(
-      only(seriesOf(300, () => undefined, { probe: 'API server directly', server: 'cp-2' }))?.probe,
+      measureFault(
+        buildSeries(300, () => undefined, { probe: 'API server directly', server: 'cp-2' }),
+      )?.probe,
     ).toBe('API server directly: cp-2')
   })
 
   it('uses the worst machine that the fault did not affect directly', () => {
-    const down = (fromMs: number, toMs: number) => (at: number) =>
-      at >= fromMs && at < toMs ? 'connect timeout' : undefined
+    const failBetween = (fromMs: number, toMs: number) => (timeMs: number) =>
+      timeMs >= fromMs && timeMs < toMs ? 'connect timeout' : undefined
 
     const direct = { probe: 'API server directly' }
     const rows = measureClassesAndMachines(
       [
-        seriesOf(300, down(1500, 1600)),
-        seriesOf(300, down(1100, 4000), { ...direct, server: 'cp-1' }),
-        seriesOf(300, down(1500, 1700), { ...direct, server: 'cp-2' }),
-        seriesOf(300, down(1500, 1560), { ...direct, server: 'cp-3' }),
-        seriesOf(0, () => undefined, { ...direct, server: 'cp-4' }),
+        buildSeries(300, failBetween(1500, 1600)),
+        buildSeries(300, failBetween(1100, 4000), { ...direct, server: 'cp-1' }),
+        buildSeries(300, failBetween(1500, 1700), { ...direct, server: 'cp-2' }),
+        buildSeries(300, failBetween(1500, 1560), { ...direct, server: 'cp-3' }),
+        buildSeries(0, () => undefined, { ...direct, server: 'cp-4' }),
       ],
       phases,
       { victims: ['cp-1'], budgets: { 'API server directly': 300, 'new connection': null } },
@@ -221,7 +245,7 @@ describe('measure', () => {
     ])
 
     const allBroken = measureClassesAndMachines(
-      [seriesOf(300, () => undefined, { ...direct, server: 'cp-1' })],
+      [buildSeries(300, () => undefined, { ...direct, server: 'cp-1' })],
       phases,
       {
         victims: ['cp-1'],
@@ -229,7 +253,7 @@ describe('measure', () => {
       },
     )
 
-    expect(allBroken.map((one) => one.probe)).toEqual([
+    expect(allBroken.map((row) => row.probe)).toEqual([
       'API server directly',
       'API server directly: cp-1',
     ])
@@ -254,14 +278,14 @@ describe('measure', () => {
         fc.double({ min: 1100, max: 1900, noNaN: true }),
         fc.double({ min: 25, max: 1500, noNaN: true }),
         (phase, from, length) => {
-          const series = seriesOf(300, () => undefined)
+          const series = buildSeries(300, () => undefined)
           const samples = series.samples.map(({ tookMs, atMs }) => {
-            const at = atMs + phase
-            return { atMs: at, tookMs, ok: at < from || at >= from + length, why: 'x' }
+            const timeMs = atMs + phase
+            return { atMs: timeMs, tookMs, ok: timeMs < from || timeMs >= from + length, why: 'x' }
           })
-          const felt = only({ ...series, samples })
+          const result = measureFault({ ...series, samples })
 
-          expect(Math.abs((felt?.longestMs ?? 0) - length)).toBeLessThanOrEqual(20.001)
+          expect(Math.abs((result?.longestMs ?? 0) - length)).toBeLessThanOrEqual(20.001)
         },
       ),
     )
@@ -272,14 +296,14 @@ describe('measure', () => {
       fc.property(fc.array(fc.boolean(), { maxLength: 120 }), (oks) => {
         const samples = oks.map((ok, i) => ({ atMs: i * 20, tookMs: 1, ok }))
         const windows = findOutageWindows(samples)
-        expect(windows.reduce((sum, one) => sum + one.failed, 0)).toBe(
+        expect(windows.reduce((sum, window) => sum + window.failed, 0)).toBe(
           oks.filter((ok) => !ok).length,
         )
 
-        for (const [i, one] of windows.entries()) {
+        for (const [i, window] of windows.entries()) {
           const next = windows[i + 1]
           if (next) {
-            expect(next.fromMs - (one.toMs ?? Number.POSITIVE_INFINITY)).toBeGreaterThanOrEqual(
+            expect(next.fromMs - (window.toMs ?? Number.POSITIVE_INFINITY)).toBeGreaterThanOrEqual(
               5 * 20,
             )
           }
@@ -292,7 +316,7 @@ describe('measure', () => {
 describe('lanes', () => {
   it('combine neighbours of one kind, and show failures as points', () => {
     const lane = buildProbeLane(
-      seriesOf(50, (at) => (at >= 200 && at < 400 ? 'connect refused' : undefined)),
+      buildSeries(50, (timeMs) => (timeMs >= 200 && timeMs < 400 ? 'connect refused' : undefined)),
       0,
       1000,
     )
@@ -306,7 +330,7 @@ describe('lanes', () => {
   })
 
   it('have a gap without samples', () => {
-    const series = seriesOf(50, () => undefined)
+    const series = buildSeries(50, () => undefined)
     const lane = buildProbeLane(
       {
         ...series,

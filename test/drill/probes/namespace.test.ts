@@ -12,16 +12,16 @@ it('finds the namespaces of killed measurements on this computer, and no others'
   const dial = async () => connect(api.port, '127.0.0.1')
   const client = new KubernetesClient({ host: '127.0.0.1', port: api.port, tls: api.tls, dial })
 
-  const leave = (name: string, usedBy: string) => {
+  const createNamespace = (name: string, usedBy: string) => {
     const labels = { 'quorate.dev/drill': 'true', 'quorate.dev/used-by': usedBy }
     return client.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } })
   }
 
   try {
     const { pid } = spawnSync('true')
-    await leave('killed', `${hostname().slice(0, 50)}.${pid}`)
-    await leave('at-work', `${hostname().slice(0, 50)}.${process.pid}`)
-    await leave('elsewhere', `another-computer.${pid}`)
+    await createNamespace('killed', `${hostname().slice(0, 50)}.${pid}`)
+    await createNamespace('at-work', `${hostname().slice(0, 50)}.${process.pid}`)
+    await createNamespace('elsewhere', `another-computer.${pid}`)
 
     expect(await removeOrphanedNamespaces(client)).toEqual(['killed'])
     expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere'])

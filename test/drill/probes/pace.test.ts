@@ -7,12 +7,12 @@ import { SampleBuffer } from '../../../src/drill/probes/clients/sample-buffer.js
 import { findPace, minPace, scaleRates } from '../../../src/drill/probes/pace.js'
 
 /**
- * A computer on which the cluster takes `rest` of the CPU time, and the full rates `own` for
- * quorate and `served` for the cluster.
+ * Searches for a pace on a simulated computer. The idle cluster uses the share `rest` of the CPU
+ * time. At the full rates, quorate adds `own` and the cluster adds `served`.
  */
 const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove = 1 }) => {
   const trials = []
-  const found = await findPace(async (pace) => {
+  const result = await findPace(async (pace) => {
     const trial = {
       failed: pace > failsAbove ? 1 : 0,
       slowMs: pace > slowAbove ? 900 : 5,
@@ -24,12 +24,13 @@ const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove
     return trial
   })
 
-  return { ...found, trials }
+  return { ...result, trials }
 }
 
 describe('the search for a pace', () => {
   it('starts gently and reaches the full rates on a large computer', async () => {
     const { pace, limitedBy, trials } = await search({ rest: 0.05, own: 0.03, served: 0.05 })
+
     expect([pace, limitedBy, trials.map((trial) => trial.pace)]).toEqual([
       1,
       undefined,
@@ -65,7 +66,7 @@ describe('the search for a pace', () => {
   })
 
   it.each(['failsAbove', 'slowAbove'])(
-    'returns to the last pace that the cluster bore (%s)',
+    'returns to the last pace that the cluster sustained (%s)',
     async (limit) => {
       expect(await search({ [limit]: 0.5 })).toMatchObject({ pace: 0.4, limitedBy: 'cluster' })
     },
@@ -82,7 +83,7 @@ it('keeps enough requests for a verdict at every pace, and starts no class that 
 })
 
 describe('the open requests of a class', () => {
-  const fire = (count, attempt) => {
+  const sendRequests = (count, attempt) => {
     const buffer = new SampleBuffer({ within: () => 0 })
     const send = createRequestSender({ key: 'k', intervalMs: 100 }, attempt, buffer, {
       totalMs: 2000,
@@ -93,18 +94,18 @@ describe('the open requests of a class', () => {
     return buffer
   }
 
-  it('are enough for a server that never answers, and no more', () => {
-    let open = 0
-    const hang = () => new Promise(() => open++)
-    expect(fire(20, hang).dropped).toBe(0)
+  it('are enough for a server that never responds, and no more', () => {
+    let openRequests = 0
+    const hang = () => new Promise(() => openRequests++)
+    expect(sendRequests(20, hang).dropped).toBe(0)
 
-    open = 0
-    expect([fire(1000, hang).dropped, open]).toEqual([976, 24])
+    openRequests = 0
+    expect([sendRequests(1000, hang).dropped, openRequests]).toEqual([976, 24])
   })
 
   it('do not double by retries while those hang', async () => {
     let attempts = 0
-    const buffer = fire(20, () =>
+    const buffer = sendRequests(20, () =>
       ++attempts <= 20 ? Promise.resolve('answer timeout') : new Promise(() => {}),
     )
     await new Promise(setImmediate)
@@ -119,6 +120,7 @@ describe('the open requests of a class', () => {
 it('counts only the allowed CPUs, and work of low priority as free', () => {
   const stat =
     'cpu  9 9 9 9\ncpu0 10 20 5 60 2 1 2 0 0 0\ncpu1 99 0 1 0 0 0 0 0 0 0\ncpu10 7 7 7 7 0 0 0 0 0 0\n'
+
   expect(parseCpuTimes(stat, [0])).toEqual({ totalMs: 1000, busyMs: 180 })
   expect(parseCpuList('0-2,10')).toEqual([0, 1, 2, 10])
 })

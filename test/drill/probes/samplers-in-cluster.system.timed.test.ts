@@ -21,7 +21,7 @@ import { neverMs } from '../../never.js'
 import { FaultyProxy } from './support/faulty-proxy.js'
 import { expectOutage, isLate } from './support/outage.js'
 
-const root = process.getuid?.() === 0
+const isRoot = process.getuid?.() === 0
 
 const api = createServer((_, response) =>
   response.writeHead(400).end('Client sent an HTTP request to an HTTPS server.'),
@@ -39,13 +39,10 @@ beforeAll(async () => {
   proxy = new FaultyProxy((api.address() as AddressInfo).port)
   await proxy.open()
 
-  dns = createSocket('udp4', (question, from) => {
+  dns = createSocket('udp4', (query, from) => {
     if (dnsMode === 'mute') return
 
-    const response = Buffer.concat([
-      question,
-      Buffer.from('c00c000100010000001e00040a600001', 'hex'),
-    ])
+    const response = Buffer.concat([query, Buffer.from('c00c000100010000001e00040a600001', 'hex')])
     response.writeUInt16BE(dnsMode === 'ok' ? 0x8580 : 0x8182, 2)
     response.writeUInt16BE(dnsMode === 'ok' ? 1 : 0, 6)
     dns.send(response, from.port, from.address)
@@ -65,7 +62,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-const asks = (): AgentQuery[] => [
+const buildQueries = (): AgentQuery[] => [
   {
     key: 'service',
     intervalMs: 50,
@@ -87,14 +84,14 @@ const asks = (): AgentQuery[] => [
 ]
 
 /**
- * Runs an agent until the end of the test. `reports` waits for a request that is due from now on,
- * with this cause or without one.
+ * Runs an agent until the end of the test. `waitForOutcome` waits for a request that is due after
+ * the call and fails for the given reason, or succeeds if none is given.
  */
 const startAgent = (stdin: string) => {
-  const told = new AgentResults((key) => (key === 'dns' ? 100 : 50))
+  const results = new AgentResults((key) => (key === 'dns' ? 100 : 50))
   const clock = new MachineClock(true, 0)
   const stop = new AbortController()
-  const onLine = (line: string): void => told.line(line, clock)
+  const onLine = (line: string): void => results.line(line, clock)
 
   const run = runProcess(['sh', '-s'], {
     stdin,
@@ -111,9 +108,9 @@ const startAgent = (stdin: string) => {
     await proxy.set('open')
   })
 
-  const samples = (key: string): Sample[] => told.samples.get(key) ?? []
+  const samples = (key: string): Sample[] => results.samples.get(key) ?? []
 
-  const reports = (key: string, why = 'ok') => {
+  const waitForOutcome = (key: string, outcome = 'ok') => {
     const fromMs = monotonicMs()
     return expect
       .poll(() =>
@@ -121,47 +118,54 @@ const startAgent = (stdin: string) => {
           sample.atMs > fromMs && !sample.void ? [sample.why ?? 'ok'] : [],
         ),
       )
-      .toContain(why)
+      .toContain(outcome)
   }
 
-  return { told, ended, samples, reports }
+  return { results, ended, samples, waitForOutcome }
 }
 
-it.skipIf(!root)(
+it.skipIf(!isRoot)(
   'sends requests from the network of a pod, open loop, and reports phase and cause',
   async () => {
-    const { told, samples, reports } = startAgent(renderInPodScript(asks(), 'drillpod', podPort))
-    await reports('service')
-    await reports('dns')
+    const { results, samples, waitForOutcome } = startAgent(
+      renderInPodScript(buildQueries(), 'drillpod', podPort),
+    )
+    await waitForOutcome('service')
+    await waitForOutcome('dns')
 
     const brokenMs = monotonicMs()
     dnsMode = 'mute'
     await proxy.set('refuse')
 
     const refusedMs = monotonicMs()
-    await Promise.all([reports('service', 'connect refused'), reports('dns', 'answer timeout')])
+    await Promise.all([
+      waitForOutcome('service', 'connect refused'),
+      waitForOutcome('dns', 'answer timeout'),
+    ])
 
-    const mendedMs = monotonicMs()
+    const revertedMs = monotonicMs()
     await proxy.set('open')
 
     const healedMs = monotonicMs()
     dnsMode = 'servfail'
-    await reports('dns', 'answer wrong')
+    await waitForOutcome('dns', 'answer wrong')
     dnsMode = 'ok'
 
     const goodMs = monotonicMs()
-    await reports('dns')
-    await reports('service')
-    expect(told.notes).toEqual([])
-    expectOutage(samples('service'), { brokenMs, refusedMs, mendedMs, healedMs })
+    await waitForOutcome('dns')
+    await waitForOutcome('service')
+    expect(results.notes).toEqual([])
+    expectOutage(samples('service'), { brokenMs, refusedMs, revertedMs, healedMs })
     expect(
       samples('dns').filter((sample) => sample.atMs > goodMs && !sample.ok && !isLate(sample)),
     ).toEqual([])
 
     // Open loop: the due times keep their interval during the outage.
     const longestGapMs = (key: string): number => {
-      const due = samples(key).flatMap(({ atMs }) => (atMs < goodMs ? [atMs] : []))
-      return Math.max(...due.sort((a, b) => a - b).map((atMs, i) => atMs - (due[i - 1] ?? atMs)))
+      const dueTimes = samples(key).flatMap(({ atMs }) => (atMs < goodMs ? [atMs] : []))
+      return Math.max(
+        ...dueTimes.sort((a, b) => a - b).map((atMs, i) => atMs - (dueTimes[i - 1] ?? atMs)),
+      )
     }
 
     await expect.poll(() => longestGapMs('service')).toBeLessThan(51)
@@ -169,32 +173,39 @@ it.skipIf(!root)(
   },
 )
 
-it.skipIf(!root)('ends with its pod, and reports that there is none', async () => {
-  const own = spawn(join(directory, 'drillpod'), ['-e', 'sleep 600', '--', '--http-port=18081'])
-  onTestFinished(() => void own.kill('SIGKILL'))
+it.skipIf(!isRoot)('exits with its pod, and reports that there is none', async () => {
+  const shortLivedPod = spawn(join(directory, 'drillpod'), [
+    '-e',
+    'sleep 600',
+    '--',
+    '--http-port=18081',
+  ])
+  onTestFinished(() => void shortLivedPod.kill('SIGKILL'))
 
-  const { ended, samples, reports } = startAgent(renderInPodScript(asks(), 'drillpod', 18_081))
-  await reports('service')
-  own.kill('SIGKILL')
-  await new Promise((resolve) => own.once('close', resolve))
+  const { ended, samples, waitForOutcome } = startAgent(
+    renderInPodScript(buildQueries(), 'drillpod', 18_081),
+  )
+  await waitForOutcome('service')
+  shortLivedPod.kill('SIGKILL')
+  await new Promise((resolve) => shortLivedPod.once('close', resolve))
 
   // The network of a pod ends with it. That is no failure of the Service.
   await proxy.set('refuse')
   expect(await ended).toMatchObject({ exit: 0 })
   expect(samples('service').filter((sample) => !sample.ok && !isLate(sample))).toEqual([])
 
-  const none = await runProcess(['sh', '-s'], {
-    stdin: renderInPodScript(asks(), 'drillpod', 18_082),
+  const resultWithoutPod = await runProcess(['sh', '-s'], {
+    stdin: renderInPodScript(buildQueries(), 'drillpod', 18_082),
     allowFailure: true,
   })
 
-  expect(none.exit).toBe(44)
-  expect(none.stderr).toContain('no probe pod')
+  expect(resultWithoutPod.exit).toBe(44)
+  expect(resultWithoutPod.stderr).toContain('no probe pod')
 })
 
 it('sends requests from the network of the machine itself, without a pod', async () => {
-  const { told, reports } = startAgent(renderOnNodeScript(asks()))
-  await reports('service')
-  await reports('dns')
-  expect(told.notes).toEqual([])
+  const { results, waitForOutcome } = startAgent(renderOnNodeScript(buildQueries()))
+  await waitForOutcome('service')
+  await waitForOutcome('dns')
+  expect(results.notes).toEqual([])
 })

@@ -17,6 +17,7 @@ it('notices a stall that begins while requests are being started', () => {
   schedule.start()
   schedule.stop()
   stalls.close()
+
   expect(toMs).toBeGreaterThan(fromMs)
   expect(stalls.within(fromMs, toMs)).toBe(toMs - fromMs)
 })

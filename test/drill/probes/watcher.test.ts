@@ -51,7 +51,7 @@ afterEach(async () => {
 })
 
 it('is awaited until it is open again, and then delivers the missing events', async () => {
-  const revision = api.make('a', 'late')
+  const revision = api.create('a', 'late')
   // The clock moves only once, so no deadline depends on the speed of this computer.
   const startNs = process.hrtime.bigint()
   const clock = vi.spyOn(process.hrtime, 'bigint').mockReturnValue(startNs)
@@ -71,7 +71,8 @@ it('is awaited until it is open again, and then delivers the missing events', as
 })
 
 it('has no recorded end if it does not open in time, because the missing events are unknown', async () => {
-  const revision = api.make('a', 'late')
+  const revision = api.create('a', 'late')
+
   expect(await watcher.end(revision, { openWithinMs: 300, deliverWithinMs: 100 })).toBe(false)
   expect(events.some((event) => event.type === 'ended')).toBe(false)
 })
@@ -81,7 +82,7 @@ it('does not treat an error response as an event', async () => {
   await proxy.set('open')
   await expect.poll(() => api.fail).toBe(0)
 
-  const revision = api.make('a', 'late')
+  const revision = api.create('a', 'late')
   expect(await watcher.end(revision, { openWithinMs: neverMs, deliverWithinMs: neverMs })).toBe(
     true,
   )
@@ -90,6 +91,7 @@ it('does not treat an error response as an event', async () => {
 it('has a recorded end if it is open and does not deliver', async () => {
   await proxy.set('open')
   const revision = api.revision + 1
+
   expect(await watcher.end(revision, { openWithinMs: neverMs, deliverWithinMs: 500 })).toBe(false)
   expect(events.at(-1)).toMatchObject({ type: 'ended', revision })
 })

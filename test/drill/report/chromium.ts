@@ -33,7 +33,7 @@ const flags = [
 ]
 
 /**
- * Controls Chromium through two pipes, without opening a port. Every call ends within ten seconds.
+ * Controls Chromium through two pipes, without opening a port. A call times out after 60 s.
  */
 export class Chromium {
   private next = 0
@@ -46,12 +46,12 @@ export class Chromium {
     private readonly process: ChildProcess,
     private readonly directory: string,
   ) {
-    const from = process.stdio[4] as Readable
-    from.setEncoding('utf8')
-    from.on('data', (text: string) => {
+    const output = process.stdio[4] as Readable
+    output.setEncoding('utf8')
+    output.on('data', (text: string) => {
       const parts = (this.rest + text).split('\0')
       this.rest = parts.pop() ?? ''
-      for (const part of parts) this.take(JSON.parse(part) as Reply)
+      for (const part of parts) this.dispatch(JSON.parse(part) as Reply)
     })
   }
 
@@ -71,7 +71,7 @@ export class Chromium {
     return browser
   }
 
-  private take(reply: Reply): void {
+  private dispatch(reply: Reply): void {
     if (reply.id !== undefined) this.waiting.get(reply.id)?.(reply)
     else for (const listener of this.listeners) listener(reply)
   }
@@ -79,7 +79,10 @@ export class Chromium {
   call(method: string, params: Record<string, unknown> = {}): Promise<Record<string, unknown>> {
     const id = ++this.next
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error(`${method}: no answer within 60 s`)), 60_000)
+      const timer = setTimeout(
+        () => reject(new Error(`${method}: no response within 60 s`)),
+        60_000,
+      )
       this.waiting.set(id, (reply) => {
         clearTimeout(timer)
         this.waiting.delete(id)
@@ -87,37 +90,37 @@ export class Chromium {
         else resolve(reply.result ?? {})
       })
 
-      const to = this.process.stdio[3] as Writable
-      to.write(
+      const input = this.process.stdio[3] as Writable
+      input.write(
         `${JSON.stringify({ id, method, params, ...(this.session ? { sessionId: this.session } : {}) })}\0`,
       )
     })
   }
 
   /** Opens a page and returns every error and request until it has loaded. */
-  async open(url: string): Promise<{ complaints: string[]; requests: string[] }> {
-    const complaints: string[] = []
+  async open(url: string): Promise<{ errors: string[]; requests: string[] }> {
+    const errors: string[] = []
     const requests: string[] = []
-    let loaded: () => void = () => {}
+    let onLoad: () => void = () => {}
 
     const load = new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => reject(new Error(`${url} did not load within 60 s`)), 60_000)
-      loaded = () => {
+      onLoad = () => {
         clearTimeout(timer)
         resolve()
       }
     })
 
     const listener = ({ method, params = {} }: Reply): void => {
-      if (method === 'Page.loadEventFired') loaded()
+      if (method === 'Page.loadEventFired') onLoad()
       if (method === 'Network.requestWillBeSent') {
         requests.push((params.request as { url: string }).url)
       }
       if (method === 'Log.entryAdded') {
-        complaints.push(JSON.stringify((params.entry as { text: string }).text))
+        errors.push(JSON.stringify((params.entry as { text: string }).text))
       }
       if (method === 'Runtime.exceptionThrown' || method === 'Runtime.consoleAPICalled') {
-        complaints.push(JSON.stringify(params))
+        errors.push(JSON.stringify(params))
       }
     }
 
@@ -126,7 +129,7 @@ export class Chromium {
       await this.call('Page.navigate', { url })
       await load
       await new Promise((resolve) => setTimeout(resolve, 200))
-      return { complaints, requests }
+      return { errors, requests }
     } finally {
       this.listeners.delete(listener)
     }
@@ -160,12 +163,12 @@ export class Chromium {
   }
 
   async stop(): Promise<void> {
-    // A clean exit also ends its helper processes, a kill does not.
-    const ended = once(this.process, 'exit', { signal: AbortSignal.timeout(5000) }).catch(() =>
+    // A clean exit also stops its helper processes, a kill does not.
+    const exit = once(this.process, 'exit', { signal: AbortSignal.timeout(5000) }).catch(() =>
       endChild(this.process),
     )
     await this.call('Browser.close').catch(() => endChild(this.process))
-    await ended
+    await exit
 
     // Helper processes of the browser may keep files open for a moment.
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })

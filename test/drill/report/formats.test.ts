@@ -8,14 +8,14 @@ import { attack, few, hostile } from './hostile-report.js'
 import { sampleReport } from './sample.js'
 import { all, readXml } from './xml.js'
 
-const small = (): DrillReport =>
+const buildSmallReport = (): DrillReport =>
   sampleReport({ change: (plans) => plans.filter((plan) => few.includes(plan.id)) })
 
 /**
  * The visible text of a page, one block per line. So the golden file is readable and independent of
  * the style.
  */
-const textOf = (page: string): string =>
+const extractText = (page: string): string =>
   page
     .replace(/<style>[\s\S]*?<\/style>/, '')
     .replace(/<desc>[\s\S]*?<\/desc>/g, '')
@@ -24,8 +24,8 @@ const textOf = (page: string): string =>
     .replace(/<[^>]+>/g, '')
     .replace(
       /&amp;|&lt;|&gt;|&quot;|&#39;|&nbsp;/g,
-      (one) =>
-        ({ '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&nbsp;': ' ' })[one] ?? "'",
+      (entity) =>
+        ({ '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&nbsp;': ' ' })[entity] ?? "'",
     )
     .split('\n')
     .map((line) => line.replace(/\s+/g, ' ').trim())
@@ -34,30 +34,37 @@ const textOf = (page: string): string =>
 
 describe('golden', () => {
   it('Markdown', async () => {
-    await expect(renderMarkdownReport(small())).toMatchFileSnapshot('golden/report.md.golden')
+    await expect(renderMarkdownReport(buildSmallReport())).toMatchFileSnapshot(
+      'golden/report.md.golden',
+    )
   })
   it('JUnit', async () => {
-    await expect(renderJunitReport(small())).toMatchFileSnapshot('golden/report.junit.golden')
+    await expect(renderJunitReport(buildSmallReport())).toMatchFileSnapshot(
+      'golden/report.junit.golden',
+    )
   })
   it('HTML, as text', async () => {
-    await expect(textOf(renderHtmlReport(small()))).toMatchFileSnapshot('golden/report.html.golden')
+    await expect(extractText(renderHtmlReport(buildSmallReport()))).toMatchFileSnapshot(
+      'golden/report.html.golden',
+    )
   })
 })
 
 describe('HTML', () => {
   const page = renderHtmlReport(sampleReport())
+
   it('needs no external resources', () => {
     expect(page).not.toMatch(
       /<script|<link(?! rel="icon" href="data:,")|<iframe|<object|@import|url\((?!#)/i,
     )
     expect(
-      page.match(/(?:src|href)="([^"]*)"/g)?.filter((one) => !/="(#|data:,)/.test(one)),
+      page.match(/(?:src|href)="([^"]*)"/g)?.filter((link) => !/="(#|data:,)/.test(link)),
     ).toEqual([])
     expect(page).not.toMatch(/https?:\/\//)
   })
 
   it('has unique ids, and every link has a target', () => {
-    const ids = [...page.matchAll(/\sid="([^"]+)"/g)].map((one) => one[1])
+    const ids = [...page.matchAll(/\sid="([^"]+)"/g)].map((match) => match[1])
     expect(new Set(ids).size).toBe(ids.length)
     for (const [, target] of page.matchAll(/(?:href="#|aria-labelledby=")([^"]+)"/g)) {
       expect(ids).toContain(target)
@@ -65,13 +72,13 @@ describe('HTML', () => {
   })
 
   it('escapes names from a cluster', () => {
-    const bad = renderHtmlReport(hostile(attack))
-    expect(bad).not.toMatch(/<script|<img|onerror="/i)
-    expect(bad).not.toContain('<!--')
-    expect(bad).toContain('&lt;script&gt;')
+    const escapedPage = renderHtmlReport(hostile(attack))
+    expect(escapedPage).not.toMatch(/<script|<img|onerror="/i)
+    expect(escapedPage).not.toContain('<!--')
+    expect(escapedPage).toContain('&lt;script&gt;')
 
-    const turned = renderHtmlReport(hostile('\u202Egnp.\u0000'))
-    expect(turned.includes('\u202E') || turned.includes('\u0000')).toBe(false)
+    const bidiPage = renderHtmlReport(hostile('\u202Egnp.\u0000'))
+    expect(bidiPage.includes('\u202E') || bidiPage.includes('\u0000')).toBe(false)
   })
 
   it('draws figures only with valid numbers: no NaN, no undefined', () => {
@@ -85,7 +92,7 @@ describe('HTML', () => {
   })
 
   it('draws a fault that never started and a report without zones', () => {
-    const report = small()
+    const report = buildSmallReport()
     for (const fault of report.faults) {
       fault.timeline.lanes = []
       delete fault.times.effectiveMs
@@ -93,9 +100,10 @@ describe('HTML', () => {
     }
 
     for (const machine of report.cluster.machines) delete machine.zone
-    const drawn = renderHtmlReport(report)
-    expect(drawn).toContain('No timeline was recorded')
-    expect(drawn).not.toMatch(/NaN|undefined|Infinity/)
+    const html = renderHtmlReport(report)
+
+    expect(html).toContain('No timeline was recorded')
+    expect(html).not.toMatch(/NaN|undefined|Infinity/)
   })
 })
 
@@ -104,6 +112,7 @@ describe('JUnit', () => {
     const report = sampleReport()
     const root = readXml(renderJunitReport(report))
     const cases = all(root, 'testcase')
+
     expect(root.name).toBe('testsuites')
     expect(cases).toHaveLength(report.faults.length)
     expect(Number(root.attributes.tests)).toBe(cases.length)
@@ -120,7 +129,10 @@ describe('JUnit', () => {
       candidate.attributes.name?.startsWith('machine-power-loss-vip'),
     )
     const properties = Object.fromEntries(
-      all(power ?? root, 'property').map((one) => [one.attributes.name, one.attributes.value]),
+      all(power ?? root, 'property').map((property) => [
+        property.attributes.name,
+        property.attributes.value,
+      ]),
     )
 
     expect(properties).toMatchObject({
@@ -132,8 +144,10 @@ describe('JUnit', () => {
   })
 
   it('stays well formed with hostile names and characters that XML forbids', () => {
-    for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
-      expect(all(readXml(renderJunitReport(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
+    for (const payload of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
+      expect(all(readXml(renderJunitReport(hostile(payload))), 'testcase').length).toBeGreaterThan(
+        0,
+      )
     }
   })
 })
@@ -162,7 +176,7 @@ describe('JSON', () => {
   })
 
   it('rejects other versions and other text', () => {
-    const problem = (text: string): unknown => {
+    const getProblemCode = (text: string): unknown => {
       try {
         return parseReport(text, 'x.json')
       } catch (error) {
@@ -170,9 +184,9 @@ describe('JSON', () => {
       }
     }
 
-    expect(problem('{"v":7,"faults":[]}')).toBe('Q6903')
-    expect(problem('nonsense')).toBe('Q6902')
-    expect(problem('null')).toBe('Q6903')
-    expect(problem('{"v":1}')).toBe('Q6902')
+    expect(getProblemCode('{"v":7,"faults":[]}')).toBe('Q6903')
+    expect(getProblemCode('nonsense')).toBe('Q6902')
+    expect(getProblemCode('null')).toBe('Q6903')
+    expect(getProblemCode('{"v":1}')).toBe('Q6902')
   })
 })

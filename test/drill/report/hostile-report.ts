@@ -9,10 +9,10 @@ export const few = [
   'network-mtu',
 ]
 
-const dangerous = [...few, 'machine-power-loss-etcd']
+const hostileFaultIds = [...few, 'machine-power-loss-etcd']
 
-/** Replaces every text of a report that comes from another machine. */
-export const hostile = (bad: string): DrillReport => {
+/** Builds a report in which every text that comes from another machine starts with `payload`. */
+export const hostile = (payload: string): DrillReport => {
   const poison = (value: unknown, key?: string): unknown => {
     if (typeof value === 'string') {
       return key !== undefined &&
@@ -40,13 +40,15 @@ export const hostile = (bad: string): DrillReport => {
           'balancer',
           'because',
         ].includes(key)
-        ? `${bad}${value}`
+        ? `${payload}${value}`
         : value
     }
 
-    if (Array.isArray(value)) return value.map((one) => poison(one, key))
+    if (Array.isArray(value)) return value.map((item) => poison(item, key))
     if (value !== null && typeof value === 'object') {
-      return Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)]))
+      return Object.fromEntries(
+        Object.entries(value).map(([field, item]) => [field, poison(item, field)]),
+      )
     }
 
     return value
@@ -55,7 +57,7 @@ export const hostile = (bad: string): DrillReport => {
   return poison(
     sampleReport({
       unsafe: true,
-      change: (plans) => plans.filter((plan) => dangerous.includes(plan.id)),
+      change: (plans) => plans.filter((plan) => hostileFaultIds.includes(plan.id)),
     }),
   ) as DrillReport
 }

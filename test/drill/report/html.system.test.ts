@@ -10,21 +10,21 @@ const path = chromiumPath()
 
 if (path === undefined) {
   console.warn(
-    'SKIPPED: the report was not looked at in a browser, because chromium is not installed (apt-get install chromium)',
+    'SKIPPED: the report was not tested in a browser, because chromium is not installed (apt-get install chromium)',
   )
 }
 
 /** Finds texts whose contrast with their background is too low, according to WCAG 2. */
-const poorContrast = `(() => {
+const findLowContrastScript = `(() => {
   const parse = (text) => { const part = text.match(/[\\d.]+/g).map(Number); return { rgb: part.slice(0, 3), alpha: part[3] ?? 1 } }
   const light = ([r, g, b]) => { const f = (c) => (c /= 255) <= 0.03928 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4; return 0.2126 * f(r) + 0.7152 * f(g) + 0.0722 * f(b) }
   const over = (top, below) => top.rgb.map((c, i) => c * top.alpha + below[i] * (1 - top.alpha))
   const behind = (element) => {
     const layers = []
-    for (let one = element; one; one = one.parentElement) layers.unshift(parse(getComputedStyle(one).backgroundColor))
+    for (let ancestor = element; ancestor; ancestor = ancestor.parentElement) layers.unshift(parse(getComputedStyle(ancestor).backgroundColor))
     return layers.reduce((below, layer) => over(layer, below), [255, 255, 255])
   }
-  const found = []
+  const failures = []
   const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT)
   for (let node = walker.nextNode(); node; node = walker.nextNode()) {
     const element = node.parentElement
@@ -40,15 +40,15 @@ const poorContrast = `(() => {
     }
     const [a, b] = [light(over(ink, ground)), light(ground)].sort((x, y) => y - x)
     const ratio = (a + 0.05) / (b + 0.05)
-    if (ratio < 4.5) found.push(ratio.toFixed(2) + ' ' + element.tagName + '.' + element.getAttribute('class') + ' "' + node.nodeValue.trim().slice(0, 40) + '"')
+    if (ratio < 4.5) failures.push(ratio.toFixed(2) + ' ' + element.tagName + '.' + element.getAttribute('class') + ' "' + node.nodeValue.trim().slice(0, 40) + '"')
   }
-  return [...new Set(found)].slice(0, 20)
+  return [...new Set(failures)].slice(0, 20)
 })()`
 
 /** Finds texts outside of their drawing, which are not visible. */
-const cutOff = `[...document.querySelectorAll('svg text')].filter((text) => {
-  const own = text.getBoundingClientRect(), box = text.ownerSVGElement.getBoundingClientRect()
-  return own.width > 0 && (own.left < box.left - 1.5 || own.right > box.right + 1.5 || own.bottom > box.bottom + 1.5 || own.top < box.top - 1.5)
+const findClippedTextScript = `[...document.querySelectorAll('svg text')].filter((text) => {
+  const rect = text.getBoundingClientRect(), box = text.ownerSVGElement.getBoundingClientRect()
+  return rect.width > 0 && (rect.left < box.left - 1.5 || rect.right > box.right + 1.5 || rect.bottom > box.bottom + 1.5 || rect.top < box.top - 1.5)
 }).map((text) => text.textContent + ' in ' + text.ownerSVGElement.getAttribute('aria-label')).slice(0, 10)`
 
 describe.skipIf(path === undefined)('the page in Chromium', () => {
@@ -56,13 +56,13 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
   const report = sampleReport({ unsafe: true })
   const page = join(directory, 'report.html')
   let browser: Chromium
-  let seen: Awaited<ReturnType<Chromium['open']>>
+  let pageLoad: Awaited<ReturnType<Chromium['open']>>
 
   beforeAll(async () => {
     writeFileSync(page, renderHtmlReport(report))
     browser = await Chromium.start(path ?? '')
     await browser.width(1280)
-    seen = await browser.open(`file://${page}`)
+    pageLoad = await browser.open(`file://${page}`)
   }, 30_000)
 
   afterAll(async () => {
@@ -71,26 +71,28 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
   })
 
   it('has no errors and no external requests', () => {
-    expect(seen.complaints).toEqual([])
-    expect(seen.requests.filter((request) => !request.startsWith('data:'))).toEqual([
+    expect(pageLoad.errors).toEqual([])
+    expect(pageLoad.requests.filter((request) => !request.startsWith('data:'))).toEqual([
       `file://${page}`,
     ])
   })
 
   it('has a timeline for every fault, with every lane', async () => {
-    const drawn = await browser.evaluate<
-      { title: string; wide: number; high: number; lanes: string[] }[]
+    const timelines = await browser.evaluate<
+      { title: string; width: number; height: number; lanes: string[] }[]
     >(
-      `[...document.querySelectorAll('.fault')].map((one) => { const svg = one.querySelector('svg.timeline'), box = svg.getBoundingClientRect()
-        return { title: one.querySelector('h3').textContent, wide: box.width, high: box.height, lanes: [...svg.querySelectorAll('g > text:first-child')].map((text) => text.textContent) } })`,
+      `[...document.querySelectorAll('.fault')].map((section) => { const svg = section.querySelector('svg.timeline'), box = svg.getBoundingClientRect()
+        return { title: section.querySelector('h3').textContent, width: box.width, height: box.height, lanes: [...svg.querySelectorAll('g > text:first-child')].map((text) => text.textContent) } })`,
     )
 
-    expect(drawn.map((one) => one.title)).toEqual(report.faults.map((fault) => fault.title))
+    expect(timelines.map((timeline) => timeline.title)).toEqual(
+      report.faults.map((fault) => fault.title),
+    )
 
-    for (const [i, one] of drawn.entries()) {
-      expect(one.wide).toBeGreaterThan(800)
-      expect(one.high).toBeGreaterThan(200)
-      expect(new Set(one.lanes)).toEqual(
+    for (const [i, timeline] of timelines.entries()) {
+      expect(timeline.width).toBeGreaterThan(800)
+      expect(timeline.height).toBeGreaterThan(200)
+      expect(new Set(timeline.lanes)).toEqual(
         new Set(report.faults[i]?.timeline.lanes.map((lane) => lane.name)),
       )
     }
@@ -100,12 +102,12 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
     'is readable in %s mode: contrast of at least 4.5 everywhere',
     async (scheme) => {
       await browser.media('screen', scheme)
-      expect(await browser.evaluate(poorContrast)).toEqual([])
+      expect(await browser.evaluate(findLowContrastScript)).toEqual([])
 
-      const ground = await browser.evaluate<string>(
+      const background = await browser.evaluate<string>(
         'getComputedStyle(document.body).backgroundColor',
       )
-      expect(ground).toBe(scheme === 'light' ? 'rgb(246, 247, 249)' : 'rgb(16, 21, 27)')
+      expect(background).toBe(scheme === 'light' ? 'rgb(246, 247, 249)' : 'rgb(16, 21, 27)')
     },
   )
 
@@ -117,7 +119,7 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
       expect(
         await browser.evaluate<number>('document.documentElement.scrollWidth'),
       ).toBeLessThanOrEqual(width)
-      expect(await browser.evaluate(cutOff)).toEqual([])
+      expect(await browser.evaluate(findClippedTextScript)).toEqual([])
 
       await browser.width(1280)
     },
@@ -131,7 +133,7 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
     expect(
       await browser.evaluate<string>(`getComputedStyle(document.querySelector('nav')).display`),
     ).toBe('none')
-    expect(await browser.evaluate(poorContrast)).toEqual([])
+    expect(await browser.evaluate(findLowContrastScript)).toEqual([])
 
     const { data } = await browser.call('Page.printToPDF', {
       preferCSSPageSize: true,
@@ -145,7 +147,7 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
   })
 
   it('does not run scripts in names', async () => {
-    const attacked = sampleReport({
+    const hostileReport = sampleReport({
       change: (plans) =>
         plans.slice(0, 3).map((plan) => ({
           ...plan,
@@ -153,9 +155,9 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
         })),
     })
 
-    writeFileSync(page, renderHtmlReport(attacked))
-    const { complaints } = await browser.open(`file://${page}`)
-    expect(complaints).toEqual([])
+    writeFileSync(page, renderHtmlReport(hostileReport))
+    const { errors } = await browser.open(`file://${page}`)
+    expect(errors).toEqual([])
     expect(await browser.evaluate<string>('typeof window.pwned')).toBe('undefined')
   })
 })

@@ -60,7 +60,7 @@ export interface Plan {
   domains?: Domain[]
   predictedMs: number | null
   formula: string
-  felt: Record<string, Felt>
+  impact: Record<string, Felt>
   /** How long the fault is active. */
   inForceMs: number
   vip?: { gapMs: number; splitMs: number }
@@ -85,12 +85,14 @@ export const probes = [
 export const machine = (name: string): Domain => ({ kind: 'machine', name })
 export const zone = (name: string): Domain => ({ kind: 'zone', name })
 const component = (name: string): Domain => ({ kind: 'component', name })
-const quiet: Record<string, Felt> = {}
+const noImpact: Record<string, Felt> = {}
 
-const all = (...windows: [number, number, number][]): Record<string, Felt> => ({
+const failApiClients = (...windows: [number, number, number][]): Record<string, Felt> => ({
   'new connection': { windows },
-  'kept connection': { windows: windows.map(([a, b, s]) => [a, b * 1.3, s]) },
-  writes: { windows: windows.map(([a, b, s]) => [a, b * 1.15, s]) },
+  'kept connection': {
+    windows: windows.map(([fromMs, toMs, share]) => [fromMs, toMs * 1.3, share]),
+  },
+  writes: { windows: windows.map(([fromMs, toMs, share]) => [fromMs, toMs * 1.15, share]) },
 })
 
 export const plans: Plan[] = [
@@ -103,7 +105,7 @@ export const plans: Plan[] = [
     machines: [],
     predictedMs: 0,
     formula: 'nothing is broken',
-    felt: quiet,
+    impact: noImpact,
     inForceMs: 10_000,
     redundancyMs: 0,
     effect: 'nothing was changed',
@@ -117,7 +119,7 @@ export const plans: Plan[] = [
     machines: ['cp-2', 'cp-3'],
     predictedMs: null,
     formula: '1 of 3 members cannot commit; service is away until a second is back',
-    felt: all([20, 8_200, 1]),
+    impact: failApiClients([20, 8_200, 1]),
     inForceMs: 8000,
     redundancyMs: 3400,
     effect: 'members cp-2 and cp-3 no longer answer on 2379',
@@ -131,7 +133,7 @@ export const plans: Plan[] = [
     domains: [component('etcd member')],
     predictedMs: 1150,
     formula: '2 x election 500 ms + heartbeat 50 ms + 2 x round trip',
-    felt: all([10, 420, 0.8]),
+    impact: failApiClients([10, 420, 0.8]),
     inForceMs: 1200,
     leader: { from: 'cp-2', to: 'cp-3', gapMs: 410 },
     redundancyMs: 2100,
@@ -147,8 +149,8 @@ export const plans: Plan[] = [
     domains: [component('API server')],
     predictedMs: 850,
     formula: 'interval 200 ms + 2 x timeout 200 ms + fast interval 100 ms + connect 150 ms',
-    felt: {
-      ...all([30, 560, 0.34]),
+    impact: {
+      ...failApiClients([30, 560, 0.34]),
       'HTTP/2 with ping': { windows: [[30, 2050, 0.4]] },
       watch: { windows: [[30, 3100, 1]] },
     },
@@ -166,7 +168,7 @@ export const plans: Plan[] = [
     domains: [component('haproxy')],
     predictedMs: 460,
     formula: 'systemd restart 100 ms, or check 200 ms x 2 + skew 60 ms',
-    felt: all([0, 90, 1]),
+    impact: failApiClients([0, 90, 1]),
     inForceMs: 400,
     redundancyMs: 600,
     effect: 'pid 402 gone',
@@ -181,7 +183,7 @@ export const plans: Plan[] = [
     domains: [component('keepalived')],
     predictedMs: 300,
     formula: '3 x advert 100 ms',
-    felt: quiet,
+    impact: noImpact,
     inForceMs: 900,
     vip: { gapMs: 0, splitMs: 340 },
     redundancyMs: 900,
@@ -197,8 +199,8 @@ export const plans: Plan[] = [
     domains: [machine('lb-1')],
     predictedMs: 480,
     formula: '3 x advert 100 ms + skew 60 ms + advert gap 100 ms + ARP 20 ms',
-    felt: {
-      ...all([0, 360, 1]),
+    impact: {
+      ...failApiClients([0, 360, 1]),
       'HTTP/2 with ping': { windows: [[0, 1900, 1]] },
       watch: { windows: [[0, 2100, 1]] },
     },
@@ -217,8 +219,8 @@ export const plans: Plan[] = [
     domains: [machine('cp-2')],
     predictedMs: 1350,
     formula: 'max(2 x election 500 ms + heartbeat 50 ms, balancer 850 ms) + connect 150 ms x 2',
-    felt: {
-      ...all([15, 300, 1], [340, 760, 0.35]),
+    impact: {
+      ...failApiClients([15, 300, 1], [340, 760, 0.35]),
       'HTTP/2 with ping': { windows: [[15, 5200, 0.4]] },
       watch: { windows: [[15, 5900, 1]] },
     },
@@ -237,7 +239,7 @@ export const plans: Plan[] = [
     domains: [machine('w-1')],
     predictedMs: 0,
     formula: 'the API does not depend on a worker',
-    felt: { 'pod to Service': { windows: [[0, 1400, 0.5]] }, DNS: { windows: [[0, 2600, 0.5]] } },
+    impact: { 'pod to Service': { windows: [[0, 1400, 0.5]] }, DNS: { windows: [[0, 2600, 0.5]] } },
     inForceMs: 30_000,
     redundancyMs: 2300,
     effect: 'freezer.state FROZEN, no answer to ssh',
@@ -251,8 +253,8 @@ export const plans: Plan[] = [
     domains: [zone('a'), machine('lb-1'), machine('cp-1'), machine('w-1')],
     predictedMs: 1400,
     formula: 'max(VRRP 480 ms, election 1050 ms, balancer 850 ms) + connect 150 ms x 2',
-    felt: {
-      ...all([0, 420, 1], [440, 910, 0.4]),
+    impact: {
+      ...failApiClients([0, 420, 1], [440, 910, 0.4]),
       'HTTP/2 with ping': { windows: [[0, 5600, 1]] },
       watch: { windows: [[0, 6300, 1]] },
       DNS: { windows: [[0, 2000, 0.5]] },
@@ -273,7 +275,7 @@ export const plans: Plan[] = [
     domains: [machine('cp-3')],
     predictedMs: 1350,
     formula: 'max(2 x election 500 ms + heartbeat 50 ms, balancer 850 ms) + connect 150 ms x 2',
-    felt: all([10, 850, 0.45]),
+    impact: failApiClients([10, 850, 0.45]),
     inForceMs: 12_000,
     leader: { from: 'cp-3', to: 'cp-2', gapMs: 560 },
     redundancyMs: 3900,
@@ -287,7 +289,7 @@ export const plans: Plan[] = [
     machines: ['lb-1', 'lb-2'],
     predictedMs: 500,
     formula: 'both hold the address; the newest ARP answer wins',
-    felt: all([360, 420, 0.5]),
+    impact: failApiClients([360, 420, 0.5]),
     inForceMs: 10_000,
     vip: { gapMs: 0, splitMs: 9650 },
     redundancyMs: 700,
@@ -301,7 +303,7 @@ export const plans: Plan[] = [
     machines: ['lb-1'],
     predictedMs: 900,
     formula: 'check of /readyz does not fit into one packet',
-    felt: quiet,
+    impact: noImpact,
     inForceMs: 10_000,
     redundancyMs: 300,
     effect: 'a packet of 1450 bytes still arrived',
@@ -316,7 +318,7 @@ export const plans: Plan[] = [
     domains: [component('etcd disk')],
     predictedMs: 1200,
     formula: 'as etcd follower lost',
-    felt: all([200, 260, 0.33]),
+    impact: failApiClients([200, 260, 0.33]),
     inForceMs: 10_000,
     redundancyMs: 5200,
     effect: 'no space left on device in the log of etcd',
@@ -331,7 +333,7 @@ export const plans: Plan[] = [
     domains: [component('etcd data')],
     predictedMs: 1200,
     formula: 'as etcd follower lost; the member is replaced',
-    felt: all([80, 200, 0.33]),
+    impact: failApiClients([80, 200, 0.33]),
     inForceMs: 10_000,
     redundancyMs: 21_000,
     effect: 'member directory is empty',

@@ -21,7 +21,7 @@ import {
   zone,
 } from './sample-plans.js'
 
-const laneOf = (
+const buildLane = (
   name: string,
   windows: Felt['windows'],
   fromMs: number,
@@ -58,7 +58,7 @@ const laneOf = (
   const first = failedAt[0]
   const last = failedAt[failedAt.length - 1]
   const spanMs = first === undefined || last === undefined ? 0 : last - first + stepMs
-  const slow = name === 'DNS' ? 1.2 : name === 'writes' ? 9 : 4
+  const latencyMs = name === 'DNS' ? 1.2 : name === 'writes' ? 9 : 4
 
   return {
     lane: {
@@ -79,7 +79,7 @@ const laneOf = (
     },
     probe: {
       probe: name,
-      longestMs: Math.max(0, ...failing.map((one) => one.toMs - one.fromMs)),
+      longestMs: Math.max(0, ...failing.map((segment) => segment.toMs - segment.fromMs)),
       spanMs,
       count: failing.length,
       failed: failedAt.length,
@@ -95,30 +95,30 @@ const laneOf = (
           }
         : {}) as Record<string, number>,
       latency: {
-        before: { p50: slow, p95: slow * 1.8, p99: slow * 3.1 },
+        before: { p50: latencyMs, p95: latencyMs * 1.8, p99: latencyMs * 3.1 },
         during: {
-          p50: slow * 1.3,
-          p95: slow * 9,
-          p99: failedAt.length > 0 ? 300 + slow * 20 : slow * 12,
+          p50: latencyMs * 1.3,
+          p95: latencyMs * 9,
+          p99: failedAt.length > 0 ? 300 + latencyMs * 20 : latencyMs * 12,
         },
-        after: { p50: slow, p95: slow * 1.9, p99: slow * 3.4 },
+        after: { p50: latencyMs, p95: latencyMs * 1.9, p99: latencyMs * 3.4 },
       },
       uncertaintyMs: stepMs + 5,
     },
   }
 }
 
-const evaluated = new Map<string, FaultReport['safety']>()
+const safetyCache = new Map<string, FaultReport['safety']>()
 
 /** The same seeds are in every report, so each history is evaluated once. */
-const safe = (seed: number, unsafe: boolean): FaultReport['safety'] => {
+const getSafety = (seed: number, unsafe: boolean): FaultReport['safety'] => {
   const key = `${seed} ${unsafe}`
-  const safety = evaluated.get(key) ?? evaluate(seed, unsafe)
-  evaluated.set(key, safety)
+  const safety = safetyCache.get(key) ?? evaluateSafety(seed, unsafe)
+  safetyCache.set(key, safety)
   return structuredClone(safety)
 }
 
-const evaluate = (seed: number, unsafe: boolean): FaultReport['safety'] => {
+const evaluateSafety = (seed: number, unsafe: boolean): FaultReport['safety'] => {
   const history = simulate({
     seed,
     operations: 400,
@@ -130,13 +130,13 @@ const evaluate = (seed: number, unsafe: boolean): FaultReport['safety'] => {
   })
 
   if (unsafe) {
-    const lost = history.operations.find(
+    const lostWrite = history.operations.find(
       (op) =>
         op.kind === 'create' &&
         op.outcome === 'ok' &&
         history.finals[3]?.items[op.key]?.value === op.value,
     )
-    if (lost) delete history.finals[3]?.items[lost.key]
+    if (lostWrite) delete history.finals[3]?.items[lostWrite.key]
   }
 
   const verdict = evaluateHistory(history, { now: () => 0 })
@@ -147,7 +147,7 @@ const evaluate = (seed: number, unsafe: boolean): FaultReport['safety'] => {
   }
 }
 
-const faultOf = (plan: Plan, index: number): FaultReport => {
+const buildFault = (plan: Plan, index: number): FaultReport => {
   const random = randomOf(1000 + index)
   const fromMs = -5000
   const toMs = plan.inForceMs + (plan.redundancyMs ?? 20_000) + 4000
@@ -156,9 +156,9 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
   const measured: ProbeResult[] = []
 
   for (const name of probes) {
-    const { lane, probe } = laneOf(
+    const { lane, probe } = buildLane(
       name,
-      plan.felt[name]?.windows ?? [],
+      plan.impact[name]?.windows ?? [],
       fromMs,
       toMs,
       name === 'writes' ? 20 : 50,
@@ -222,19 +222,26 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
   })
 
   const healedMs = plan.inForceMs
-  const back = plan.redundancyMs
+  const redundancyMs = plan.redundancyMs
   lanes.push({
     group: 'redundancy',
     name: 'all claims true',
     segments:
-      back === null
+      redundancyMs === null
         ? []
-        : [{ fromMs: effective ?? 0, toMs: healedMs + back, kind: 'missing', label: 'degraded' }],
+        : [
+            {
+              fromMs: effective ?? 0,
+              toMs: healedMs + redundancyMs,
+              kind: 'missing',
+              label: 'degraded',
+            },
+          ],
     points: [],
   })
 
   const headline = measured[0]
-  const unjudged: UnevaluatedFault = {
+  const unevaluatedFault: UnevaluatedFault = {
     id: plan.id,
     title: plan.title,
     category: plan.category,
@@ -247,22 +254,23 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
       plannedMs: -4000,
       armedMs: -900,
       ...(effective === undefined ? {} : { effectiveMs: effective, healedMs }),
-      ...(back === null ? {} : { redundancyBackMs: healedMs + back }),
+      ...(redundancyMs === null ? {} : { redundancyBackMs: healedMs + redundancyMs }),
     },
     effectProof: { proven: !plan.ineffective, says: plan.effect },
     undoProof: { proven: true, says: 'as before the fault: processes, rules and links compared' },
-    safety: safe(100 + index, plan.unsafe ?? false),
+    safety: getSafety(100 + index, plan.unsafe ?? false),
     ...(plan.vip ? { virtualIp: plan.vip } : {}),
     redundancy: {
-      back: back !== null,
-      ...(back === null ? {} : { tookMs: back }),
+      back: redundancyMs !== null,
+      ...(redundancyMs === null ? {} : { tookMs: redundancyMs }),
       limitMs: 60_000,
       claims: [
         {
           id: 'etcd/all-voting',
           claim: 'every etcd member votes in one cluster',
-          verdict: back === null ? 'False' : 'True',
-          evidence: back === null ? 'cp-3 does not answer' : 'cp-1, cp-2, cp-3 name one leader',
+          verdict: redundancyMs === null ? 'False' : 'True',
+          evidence:
+            redundancyMs === null ? 'cp-3 does not answer' : 'cp-1, cp-2, cp-3 name one leader',
         },
       ],
     },
@@ -280,15 +288,20 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
     })),
   }
 
-  return { ...unjudged, ...evaluateFault(unjudged) }
+  return { ...unevaluatedFault, ...evaluateFault(unevaluatedFault) }
 }
 
-const claims: CheckResult[] = [
+const checks: CheckResult[] = [
   'every etcd member votes in one cluster',
   'every API server is ready at its own address',
   'the virtual IP is on exactly one machine',
   'every balancer sees every backend up',
-].map((claim, i) => ({ id: `claim/${i}`, claim, verdict: 'True', evidence: 'seen' }))
+].map((description, i) => ({
+  id: `claim/${i}`,
+  claim: description,
+  verdict: 'True',
+  evidence: 'seen',
+}))
 
 export interface SampleOptions {
   /** Without failed and unevaluated faults, and with a fault for every machine. */
@@ -301,7 +314,10 @@ export interface SampleOptions {
 
 const startedAt = '2026-11-21T04:10:00Z'
 
-const base = (chosen: Plan[], against?: { report: DrillReport; name: string }): DrillReport =>
+const buildReport = (
+  selectedPlans: Plan[],
+  against?: { report: DrillReport; name: string },
+): DrillReport =>
   assembleReport(
     {
       quorate: '0.1.0',
@@ -319,8 +335,8 @@ const base = (chosen: Plan[], against?: { report: DrillReport; name: string }): 
       startedAt,
       tookMs: 1_180_000,
       seed: 42,
-      faults: chosen.map(faultOf),
-      claims,
+      faults: selectedPlans.map(buildFault),
+      claims: checks,
       components: ['etcd member', 'API server', 'haproxy', 'keepalived'],
     },
     { now: Date.parse(startedAt) + 3_600_000, ...(against ? { against } : {}) },
@@ -334,19 +350,21 @@ export const sampleReport = ({
   clean = false,
   unsafe = false,
   compared = true,
-  change = (all) => all,
+  change = (allPlans) => allPlans,
 }: SampleOptions = {}): DrillReport => {
-  let chosen = plans.map((plan) => ({ ...plan }))
+  let selectedPlans = plans.map((plan) => ({ ...plan }))
   if (clean) {
-    chosen = chosen.filter((one) => one.id !== 'network-vrrp-drop' && one.id !== 'network-mtu')
+    selectedPlans = selectedPlans.filter(
+      (plan) => plan.id !== 'network-vrrp-drop' && plan.id !== 'network-mtu',
+    )
     for (const [id, name, machines] of [
       ['b', 'Zone b loses power', ['lb-2', 'cp-2', 'w-2']],
       ['c', 'Zone c loses power', ['cp-3']],
     ] as const) {
-      const like = plans.find((plan) => plan.id === 'zone-power-loss')
-      if (like) {
-        chosen.push({
-          ...like,
+      const template = plans.find((plan) => plan.id === 'zone-power-loss')
+      if (template) {
+        selectedPlans.push({
+          ...template,
           id: `zone-power-loss-${id}`,
           title: name,
           role: `zone ${id}`,
@@ -357,8 +375,10 @@ export const sampleReport = ({
     }
   }
 
-  if (unsafe) for (const one of chosen) if (one.id === 'machine-power-loss-etcd') one.unsafe = true
-  const before = plans
+  if (unsafe)
+    for (const plan of selectedPlans) if (plan.id === 'machine-power-loss-etcd') plan.unsafe = true
+
+  const earlierPlans = plans
     .filter((plan) => plan.id !== 'etcd-data-wiped')
     .map((plan) => ({
       ...plan,
@@ -367,8 +387,11 @@ export const sampleReport = ({
         : {}),
     }))
 
-  const picked = change(chosen)
+  const finalPlans = change(selectedPlans)
   return compared
-    ? base(picked, { report: { ...base(before), quorate: '0.0.9' }, name: 'the run of 2026-11-14' })
-    : base(picked)
+    ? buildReport(finalPlans, {
+        report: { ...buildReport(earlierPlans), quorate: '0.0.9' },
+        name: 'the run of 2026-11-14',
+      })
+    : buildReport(finalPlans)
 }

@@ -16,158 +16,161 @@ import { sampleReport } from './sample.js'
 
 const report = sampleReport()
 
-const get = (id: string): FaultReport => {
+const getFault = (id: string): FaultReport => {
   const fault = report.faults.find((candidate) => candidate.id === id)
   if (!fault) throw new Error(`no ${id} in the sample`)
   return structuredClone(fault)
 }
 
-const kindsOf = (fault: FaultReport): string[] =>
+const getReasonKinds = (fault: FaultReport): string[] =>
   evaluateFault(fault).reasons.map((reason) => reason.kind)
 
-const changed = (id: string, change: (fault: FaultReport) => void): FaultReport => {
-  const fault = get(id)
+const evaluateChanged = (id: string, change: (fault: FaultReport) => void): FaultReport => {
+  const fault = getFault(id)
   change(fault)
   return { ...fault, ...evaluateFault(fault) }
 }
 
-const headline = (fault: FaultReport) => {
+const getHeadline = (fault: FaultReport) => {
   const probe = fault.measured[0]
   if (!probe) throw new Error('no probe')
   return probe
 }
 
-const vip = 'machine-power-loss-vip'
+const vipFaultId = 'machine-power-loss-vip'
 
 describe('the verdict of a fault', () => {
   it('passes up to the prediction plus the uncertainty of the measurement, and fails above', () => {
-    const at = (ms: number) =>
-      changed(vip, (fault) => {
-        headline(fault).spanMs = ms
+    const withOutage = (ms: number) =>
+      evaluateChanged(vipFaultId, (fault) => {
+        getHeadline(fault).spanMs = ms
       })
 
-    expect(at(480).verdict).toBe('pass')
-    expect(at(480 + headline(get(vip)).uncertaintyMs).verdict).toBe('pass')
-    expect(at(506)).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'outage-over-budget' }] })
+    expect(withOutage(480).verdict).toBe('pass')
+    expect(withOutage(480 + getHeadline(getFault(vipFaultId)).uncertaintyMs).verdict).toBe('pass')
+    expect(withOutage(506)).toMatchObject({
+      verdict: 'fail',
+      reasons: [{ kind: 'outage-over-budget' }],
+    })
   })
 
   it('distinguishes a late recovery from none: a recovery only after the revert means a single point of failure', () => {
-    const gone = changed(vip, (fault) => {
-      headline(fault).returnedMs = (fault.times.healedMs ?? 0) + 10
+    const notRecovered = evaluateChanged(vipFaultId, (fault) => {
+      getHeadline(fault).returnedMs = (fault.times.healedMs ?? 0) + 10
     })
-    expect(kindsOf(gone)).toEqual(['service-never-returned'])
+    expect(getReasonKinds(notRecovered)).toEqual(['service-never-returned'])
 
-    const never = changed(vip, (fault) => {
-      delete headline(fault).returnedMs
+    const neverRecovered = evaluateChanged(vipFaultId, (fault) => {
+      delete getHeadline(fault).returnedMs
     })
-    expect(kindsOf(never)).toEqual(['service-never-returned'])
+    expect(getReasonKinds(neverRecovered)).toEqual(['service-never-returned'])
   })
 
   it.each<[string, (fault: FaultReport) => void, string, FaultReport['verdict']]>([
     [
-      'was not seen in force',
-      (one) => Object.assign(one.effectProof, { proven: false }),
+      'had no confirmed effect',
+      (fault) => Object.assign(fault.effectProof, { proven: false }),
       'fault-not-effective',
       'not-evaluated',
     ],
-    ['never began', (one) => delete one.times.effectiveMs, 'not-run', 'not-evaluated'],
+    ['never began', (fault) => delete fault.times.effectiveMs, 'not-run', 'not-evaluated'],
     [
       'was not undone',
-      (one) => Object.assign(one.undoProof, { proven: false }),
+      (fault) => Object.assign(fault.undoProof, { proven: false }),
       'fault-not-undone',
       'fail',
     ],
     [
-      'left redundancy away',
-      (one) => Object.assign(one.redundancy, { back: false }),
+      'never regained redundancy',
+      (fault) => Object.assign(fault.redundancy, { back: false }),
       'redundancy-not-back',
       'fail',
     ],
     [
-      'brought redundancy back too late',
-      (one) => Object.assign(one.redundancy, { tookMs: 61_000 }),
+      'regained redundancy too late',
+      (fault) => Object.assign(fault.redundancy, { tookMs: 61_000 }),
       'redundancy-not-back',
       'fail',
     ],
     [
       'split the virtual IP',
-      (one) => Object.assign(one, { virtualIp: { gapMs: 0, splitMs: 1500 } }),
+      (fault) => Object.assign(fault, { virtualIp: { gapMs: 0, splitMs: 1500 } }),
       'virtual-ip-split',
       'fail',
     ],
     [
       'lost a write',
-      (one) => Object.assign(one.safety, { verdict: 'violated' }),
+      (fault) => Object.assign(fault.safety, { verdict: 'violated' }),
       'safety-violated',
       'fail',
     ],
     [
       'could not be evaluated for safety',
-      (one) => Object.assign(one.safety, { verdict: 'unknown' }),
+      (fault) => Object.assign(fault.safety, { verdict: 'unknown' }),
       'safety-unknown',
       'not-evaluated',
     ],
     [
       'was probed too little',
-      (one) => Object.assign(headline(one), { total: 3 }),
+      (fault) => Object.assign(getHeadline(fault), { total: 3 }),
       'too-few-samples',
       'not-evaluated',
     ],
     [
       'was probed by a stalled load client',
-      (one) => Object.assign(headline(one), { voided: 1000 }),
+      (fault) => Object.assign(getHeadline(fault), { voided: 1000 }),
       'too-few-samples',
       'not-evaluated',
     ],
     [
       'was not probed',
-      (one) => Object.assign(one, { measured: [] }),
+      (fault) => Object.assign(fault, { measured: [] }),
       'too-few-samples',
       'not-evaluated',
     ],
     [
       'has a limit for a class without requests',
-      (one) =>
-        Object.assign(one.measured[4] ?? {}, { budgetMs: 1000, total: 0, failed: 0, spanMs: 0 }),
+      (fault) =>
+        Object.assign(fault.measured[4] ?? {}, { budgetMs: 1000, total: 0, failed: 0, spanMs: 0 }),
       'too-few-samples',
       'not-evaluated',
     ],
     [
-      'broke the limit of another class',
-      (one) => Object.assign(one.measured[4] ?? {}, { budgetMs: 1000 }),
+      'exceeded the limit of another class',
+      (fault) => Object.assign(fault.measured[4] ?? {}, { budgetMs: 1000 }),
       'outage-over-budget',
       'fail',
     ],
   ])('of one that %s', (_, change, kind, verdict) => {
-    const fault = changed(vip, change)
+    const fault = evaluateChanged(vipFaultId, change)
     expect(fault.reasons.map((reason) => reason.kind)).toEqual([kind])
     expect(fault.verdict).toBe(verdict)
   })
 
   it('of the controls requires a detected outage, and no failures without a fault', () => {
-    expect(get('quorum-lost').verdict).toBe('pass')
+    expect(getFault('quorum-lost').verdict).toBe('pass')
 
-    const blind = changed('quorum-lost', (fault) =>
-      Object.assign(headline(fault), { failed: 0, spanMs: 0 }),
+    const missedOutage = evaluateChanged('quorum-lost', (fault) =>
+      Object.assign(getHeadline(fault), { failed: 0, spanMs: 0 }),
     )
-    expect(blind).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-missed' }] })
+    expect(missedOutage).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-missed' }] })
 
-    const lossy = changed('quorum-lost', (fault) =>
+    const lossy = evaluateChanged('quorum-lost', (fault) =>
       Object.assign(fault.safety, { verdict: 'violated' }),
     )
     expect(lossy.verdict).toBe('fail')
 
-    const noisy = changed('no-fault', (fault) =>
-      Object.assign(headline(fault), { failed: 1, errors: { reset: 1 } }),
+    const noisy = evaluateChanged('no-fault', (fault) =>
+      Object.assign(getHeadline(fault), { failed: 1, errors: { reset: 1 } }),
     )
     expect(noisy).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-disturbed' }] })
     expect(noisy.reasons[0]?.says).toContain('requests of new connection (reset) failed')
     expect(evaluateControls(report.faults)).toBe('passed')
-    expect(evaluateControls([get('no-fault')])).toBe('not run')
-    expect(evaluateControls([get('quorum-lost'), noisy])).toBe('failed')
+    expect(evaluateControls([getFault('no-fault')])).toBe('not run')
+    expect(evaluateControls([getFault('quorum-lost'), noisy])).toBe('failed')
   })
 
-  it('ends the command with 4 unless everything passed', () => {
+  it('gives exit status 4 unless everything passed', () => {
     expect(getDrillExitStatus(report)).toBe(4)
     expect(getDrillExitStatus({ faults: [] })).toBe(4)
     expect(getDrillExitStatus(sampleReport({ clean: true }))).toBe(0)
@@ -176,57 +179,71 @@ describe('the verdict of a fault', () => {
 
 describe('repeats', () => {
   const run = (spanMs: number) =>
-    changed(vip, (fault) => Object.assign(headline(fault), { spanMs }))
+    evaluateChanged(vipFaultId, (fault) => Object.assign(getHeadline(fault), { spanMs }))
 
   it('contain the median run, and the outages of all runs', () => {
     const merged = mergeRepeats([run(400), run(300), run(350)])
-    expect(headline(merged).spanMs).toBe(350)
+
+    expect(getHeadline(merged).spanMs).toBe(350)
     expect(merged.repeats.map((repeat) => repeat.spanMs)).toEqual([400, 300, 350])
     expect(merged.verdict).toBe('pass')
-    expect(merged.safety.acknowledgedWrites).toBe(3 * get(vip).safety.acknowledgedWrites)
+    expect(merged.safety.acknowledgedWrites).toBe(
+      3 * getFault(vipFaultId).safety.acknowledgedWrites,
+    )
   })
 
   it('fail if one run fails, and contain that one', () => {
     const merged = mergeRepeats([run(400), run(5000), run(350)])
+
     expect(merged).toMatchObject({
       verdict: 'fail',
       reasons: [{ kind: 'outage-over-budget' }, { kind: 'repeat-failed' }],
     })
-    expect(headline(merged).spanMs).toBe(5000)
+    expect(getHeadline(merged).spanMs).toBe(5000)
   })
 
   it('ignore a run that could not be evaluated, unless there is no other', () => {
-    const open = changed(vip, (fault) => Object.assign(fault.effectProof, { proven: false }))
-    expect(mergeRepeats([open, run(400)]).verdict).toBe('pass')
-    expect(mergeRepeats([open, open]).verdict).toBe('not-evaluated')
+    const unevaluatedFault = evaluateChanged(vipFaultId, (fault) =>
+      Object.assign(fault.effectProof, { proven: false }),
+    )
+
+    expect(mergeRepeats([unevaluatedFault, run(400)]).verdict).toBe('pass')
+    expect(mergeRepeats([unevaluatedFault, unevaluatedFault]).verdict).toBe('not-evaluated')
     expect(() => mergeRepeats([])).toThrow(RangeError)
   })
 })
 
 describe('failure domains', () => {
   const lb1 = { kind: 'machine', name: 'lb-1' } as const
+
   it('are proven only by their own loss', () => {
     expect(
-      evaluateDomains([lb1, { kind: 'machine', name: 'lb-2' }], [get(vip)]).map(
+      evaluateDomains([lb1, { kind: 'machine', name: 'lb-2' }], [getFault(vipFaultId)]).map(
         (domain) => domain.verdict,
       ),
     ).toEqual(['proven', 'not proven'])
   })
 
   it('are disproved by one loss with an outage, even if all others passed', () => {
-    const gone = changed(vip, (fault) => {
-      delete headline(fault).returnedMs
+    const notRecovered = evaluateChanged(vipFaultId, (fault) => {
+      delete getHeadline(fault).returnedMs
     })
-    expect(evaluateDomains([lb1], [get('zone-power-loss'), gone])).toMatchObject([
-      { verdict: 'disproved', faults: ['zone-power-loss', vip] },
+
+    expect(evaluateDomains([lb1], [getFault('zone-power-loss'), notRecovered])).toMatchObject([
+      { verdict: 'disproved', faults: ['zone-power-loss', vipFaultId] },
     ])
   })
 
   it('are not proven by a late recovery or an unevaluated fault', () => {
-    const late = changed(vip, (fault) => Object.assign(headline(fault), { spanMs: 5000 }))
-    const open = changed(vip, (fault) => Object.assign(fault.effectProof, { proven: false }))
-    for (const one of [late, open]) {
-      expect(evaluateDomains([lb1], [one, get('zone-power-loss')])).toMatchObject([
+    const late = evaluateChanged(vipFaultId, (fault) =>
+      Object.assign(getHeadline(fault), { spanMs: 5000 }),
+    )
+    const unevaluatedFault = evaluateChanged(vipFaultId, (fault) =>
+      Object.assign(fault.effectProof, { proven: false }),
+    )
+
+    for (const fault of [late, unevaluatedFault]) {
+      expect(evaluateDomains([lb1], [fault, getFault('zone-power-loss')])).toMatchObject([
         { verdict: 'not proven' },
       ])
     }
@@ -236,7 +253,7 @@ describe('failure domains', () => {
     expect(
       evaluateDomains(
         [{ kind: 'machine', name: 'cp-2' }],
-        [{ ...get('quorum-lost'), domains: [{ kind: 'machine', name: 'cp-2' }] }],
+        [{ ...getFault('quorum-lost'), domains: [{ kind: 'machine', name: 'cp-2' }] }],
       ),
     ).toMatchObject([{ verdict: 'not proven', faults: [] }])
   })
@@ -253,7 +270,7 @@ describe('the score', () => {
     faults: [],
   })
 
-  const held: Finding = {
+  const passingFinding: Finding = {
     id: 'a',
     title: 'a',
     weight: 1,
@@ -263,20 +280,30 @@ describe('the score', () => {
   }
 
   const options = { now, controls: 'passed' } as const
-  it('is 100 only if all findings hold with a recent drill, every domain is proven, and the controls passed', () => {
-    expect(calculateScore([domain('proven')], [held], options).value).toBe(100)
+
+  it('is 100 only if all findings pass with a recent drill, every domain is proven, and the controls passed', () => {
+    expect(calculateScore([domain('proven')], [passingFinding], options).value).toBe(100)
     expect(
-      calculateScore([domain('proven')], [held], { ...options, now: now + 40 * 86_400_000 }).value,
+      calculateScore([domain('proven')], [passingFinding], {
+        ...options,
+        now: now + 40 * 86_400_000,
+      }).value,
     ).toBe(75)
     expect(
-      calculateScore([domain('proven')], [{ ...held, drilledAt: 'never' }], options).value,
+      calculateScore([domain('proven')], [{ ...passingFinding, drilledAt: 'never' }], options)
+        .value,
     ).toBe(75)
     expect(
-      calculateScore([domain('proven')], [held], { ...options, controls: 'not run' }).value,
+      calculateScore([domain('proven')], [passingFinding], { ...options, controls: 'not run' })
+        .value,
     ).toBe(79)
-    expect(calculateScore([], [held], options).value).toBe(79)
-    expect(calculateScore([domain('proven'), domain('not proven')], [held], options).value).toBe(79)
-    expect(calculateScore([domain('proven'), domain('disproved')], [held], options).value).toBe(49)
+    expect(calculateScore([], [passingFinding], options).value).toBe(79)
+    expect(
+      calculateScore([domain('proven'), domain('not proven')], [passingFinding], options).value,
+    ).toBe(79)
+    expect(
+      calculateScore([domain('proven'), domain('disproved')], [passingFinding], options).value,
+    ).toBe(49)
     expect(calculateScore([domain('proven')], [], options).value).toBe(0)
   })
 
@@ -284,13 +311,13 @@ describe('the score', () => {
     expect(
       calculateScore(
         [domain('proven')],
-        [{ ...held, evidence: 'live', attainable: 'live' }],
+        [{ ...passingFinding, evidence: 'live', attainable: 'live' }],
         options,
       ).value,
     ).toBe(100)
-    expect(calculateScore([domain('proven')], [{ ...held, evidence: 'live' }], options).value).toBe(
-      75,
-    )
+    expect(
+      calculateScore([domain('proven')], [{ ...passingFinding, evidence: 'live' }], options).value,
+    ).toBe(75)
   })
 
   it('never increases if something becomes unknown, false, weaker or older, and never exceeds its limit', () => {
@@ -308,26 +335,35 @@ describe('the score', () => {
     )
 
     fc.assert(
-      fc.property(fc.array(finding, { minLength: 1 }), domains, fc.nat(), (findings, some, at) => {
-        const score = calculateScore(some, findings, options)
-        expect(score.value).toBeLessThanOrEqual(score.cap)
-        expect(score.value).toBeGreaterThanOrEqual(0)
+      fc.property(
+        fc.array(finding, { minLength: 1 }),
+        domains,
+        fc.nat(),
+        (findings, domainReports, position) => {
+          const score = calculateScore(domainReports, findings, options)
+          expect(score.value).toBeLessThanOrEqual(score.cap)
+          expect(score.value).toBeGreaterThanOrEqual(0)
 
-        const index = at % findings.length
-        for (const worse of [
-          { verdict: 'Unknown' },
-          { verdict: 'False' },
-          { evidence: 'declared' },
-          { drilledAt: '2020-01-01T00:00:00Z' },
-        ] as Partial<Finding>[]) {
-          const less = findings.map((one, i) => (i === index ? { ...one, ...worse } : one))
-          expect(calculateScore(some, less, options).value).toBeLessThanOrEqual(score.value)
-        }
+          const index = position % findings.length
+          for (const worse of [
+            { verdict: 'Unknown' },
+            { verdict: 'False' },
+            { evidence: 'declared' },
+            { drilledAt: '2020-01-01T00:00:00Z' },
+          ] as Partial<Finding>[]) {
+            const worseFindings = findings.map((original, i) =>
+              i === index ? { ...original, ...worse } : original,
+            )
+            expect(calculateScore(domainReports, worseFindings, options).value).toBeLessThanOrEqual(
+              score.value,
+            )
+          }
 
-        expect(
-          calculateScore([...some, domain('disproved')], findings, options).value,
-        ).toBeLessThanOrEqual(49)
-      }),
+          expect(
+            calculateScore([...domainReports, domain('disproved')], findings, options).value,
+          ).toBeLessThanOrEqual(49)
+        },
+      ),
     )
   })
 })
@@ -352,7 +388,7 @@ describe('the summary', () => {
     })
   })
 
-  it('checks nothing without the controls', () => {
+  it('proves nothing without the controls', () => {
     const clean = sampleReport({ clean: true })
     const summary = summarizeReport({
       ...clean,
@@ -365,8 +401,8 @@ describe('the summary', () => {
 })
 
 describe('a comparison', () => {
-  const with_ = (spans: number[], change: (fault: FaultReport) => void = () => {}) => {
-    const fault = get(vip)
+  const buildReport = (spans: number[], change: (fault: FaultReport) => void = () => {}) => {
+    const fault = getFault(vipFaultId)
     fault.repeats = spans.map((spanMs) => ({
       victim: 'lb-1',
       spanMs,
@@ -380,50 +416,50 @@ describe('a comparison', () => {
     return { ...report, faults: [fault] }
   }
 
-  const rowOf = (now: number[], then: number[]) =>
-    compareReports(with_(now), with_(then), 'before').rows[0]
+  const compareSpans = (currentSpans: number[], previousSpans: number[]) =>
+    compareReports(buildReport(currentSpans), buildReport(previousSpans), 'before').rows[0]
 
   it('reports only differences that are larger than the spread of both runs', () => {
-    expect(rowOf([360, 390, 340, 372, 410], [365, 380, 350, 377, 402])?.change).toBe('same')
-    expect(rowOf([360, 390, 340, 372, 410], [3400, 3200, 3500, 3300, 3450])).toMatchObject({
+    expect(compareSpans([360, 390, 340, 372, 410], [365, 380, 350, 377, 402])?.change).toBe('same')
+    expect(compareSpans([360, 390, 340, 372, 410], [3400, 3200, 3500, 3300, 3450])).toMatchObject({
       change: 'better',
       nowMs: 372,
       thenMs: 3400,
     })
-    expect(rowOf([900, 910, 905], [400, 410, 420])?.change).toBe('worse')
+    expect(compareSpans([900, 910, 905], [400, 410, 420])?.change).toBe('worse')
     // The same medians with a wide spread prove nothing.
-    expect(rowOf([100, 905, 1800], [50, 410, 1500])?.change).toBe('same')
+    expect(compareSpans([100, 905, 1800], [50, 410, 1500])?.change).toBe('same')
   })
 
   it('requires larger differences for single runs', () => {
-    expect(rowOf([300], [400])?.change).toBe('same')
-    expect(rowOf([300], [3000])).toMatchObject({ change: 'better', nowRuns: 1, thenRuns: 1 })
-    expect(rowOf([300], [3000])?.ratio).toBeCloseTo(10)
+    expect(compareSpans([300], [400])?.change).toBe('same')
+    expect(compareSpans([300], [3000])).toMatchObject({ change: 'better', nowRuns: 1, thenRuns: 1 })
+    expect(compareSpans([300], [3000])?.ratio).toBeCloseTo(10)
   })
 
   it('prefers a changed verdict to any figure, and has no ratio below the uncertainty', () => {
-    const failed = with_([100], (fault) => {
+    const failed = buildReport([100], (fault) => {
       fault.verdict = 'fail'
     })
-    expect(compareReports(failed, with_([3000]), 'before').rows[0]?.change).toBe('worse')
-    expect(rowOf([0], [3000])?.ratio).toBeUndefined()
+    expect(compareReports(failed, buildReport([3000]), 'before').rows[0]?.change).toBe('worse')
+    expect(compareSpans([0], [3000])?.ratio).toBeUndefined()
   })
 
   it('lists other differences, new faults and missing faults', () => {
     const other = {
-      ...with_([300]),
+      ...buildReport([300]),
       timing: { ...report.timing, connectMs: 999 },
       quorate: '0.0.1',
-      faults: [get('haproxy-kill')],
+      faults: [getFault('haproxy-kill')],
     }
 
-    const { differences, rows } = compareReports(with_([300]), other, 'before')
+    const { differences, rows } = compareReports(buildReport([300]), other, 'before')
     expect(differences).toEqual([
       'quorate 0.1.0 now, 0.0.1 then',
       'timing profile fast has other values',
     ])
     expect(rows.map((row) => [row.fault, row.change])).toEqual([
-      [vip, 'new'],
+      [vipFaultId, 'new'],
       ['haproxy-kill', 'gone'],
     ])
   })

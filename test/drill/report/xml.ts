@@ -1,7 +1,3 @@
-/**
- * A small strict XML parser. Throws if the text is not well formed, and returns the elements as a
- * tree.
- */
 export interface Element {
   name: string
   attributes: Record<string, string>
@@ -9,31 +5,34 @@ export interface Element {
   text: string
 }
 
-const decode = (text: string, where: string): string => {
+const decode = (text: string, location: string): string => {
   if (/[^\t\n\r\u0020-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u.test(text)) {
-    throw new Error(`character that XML forbids in ${where}`)
+    throw new Error(`character that XML forbids in ${location}`)
   }
   if (/&(?!(amp|lt|gt|quot|apos|#\d+|#x[\da-fA-F]+);)/.test(text)) {
-    throw new Error(`bare ampersand in ${where}: ${text}`)
+    throw new Error(`bare ampersand in ${location}: ${text}`)
   }
 
   return text.replace(/&#(\d+);/g, (_, code: string) => String.fromCodePoint(Number(code)))
 }
 
+/**
+ * A small strict XML parser. Returns the root element, and throws if the text is not well formed.
+ */
 export const readXml = (input: string): Element => {
   const root: Element = { name: '', attributes: {}, children: [], text: '' }
-  const open: Element[] = [root]
-  let at = 0
+  const openElements: Element[] = [root]
+  let offset = 0
   const declaration = /^<\?xml version="1\.0" encoding="UTF-8"\?>\n/.exec(input)
-  if (declaration) at = declaration[0].length
+  if (declaration) offset = declaration[0].length
 
   const tag = /<(\/?)([A-Za-z][\w.-]*)((?:\s+[\w:.-]+="[^"<]*")*)\s*(\/?)>/y
-  while (at < input.length) {
-    const next = input.indexOf('<', at)
-    const parent = open[open.length - 1]
+  while (offset < input.length) {
+    const next = input.indexOf('<', offset)
+    const parent = openElements[openElements.length - 1]
     if (!parent) throw new Error('closed too often')
 
-    const text = input.slice(at, next < 0 ? input.length : next)
+    const text = input.slice(offset, next < 0 ? input.length : next)
     if (text.includes(']]>')) throw new Error(']]> in text')
 
     parent.text += decode(text, parent.name)
@@ -44,11 +43,11 @@ export const readXml = (input: string): Element => {
     const match = tag.exec(input)
     if (!match) throw new Error(`not a tag: ${input.slice(next, next + 60)}`)
 
-    at = tag.lastIndex
+    offset = tag.lastIndex
     const [, closing, name = '', rest = '', selfClosing] = match
     if (closing) {
       if (parent.name !== name) throw new Error(`</${name}> closes <${parent.name}>`)
-      open.pop()
+      openElements.pop()
       continue
     }
 
@@ -59,13 +58,14 @@ export const readXml = (input: string): Element => {
     }
 
     parent.children.push(element)
-    if (!selfClosing) open.push(element)
+    if (!selfClosing) openElements.push(element)
   }
 
-  if (open.length !== 1) throw new Error(`<${open[open.length - 1]?.name}> is not closed`)
+  if (openElements.length !== 1)
+    throw new Error(`<${openElements[openElements.length - 1]?.name}> is not closed`)
 
-  const [top, ...more] = root.children
-  if (!top || more.length > 0) throw new Error('there must be one root element')
+  const [top, ...otherRoots] = root.children
+  if (!top || otherRoots.length > 0) throw new Error('there must be one root element')
 
   return top
 }

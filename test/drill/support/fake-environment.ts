@@ -19,7 +19,7 @@ export interface Script {
   proven?: boolean
   undoProven?: boolean
   /** An acknowledged write is missing at the end. */
-  loses?: boolean
+  losesWrite?: boolean
   /** Time until the checks pass again after the revert. Infinity = never. */
   redundancyMs?: number
   injectFails?: string
@@ -28,7 +28,7 @@ export interface Script {
    * until the revert.
    */
   application?: { outageMs: number; every?: number }
-  seenClaims?: readonly string[]
+  failingChecks?: readonly string[]
   onInject?: () => void
 }
 
@@ -50,29 +50,29 @@ export class FakeEnvironment implements DrillEnvironment {
   }
   kernels = {}
   readonly mayHold = ['lb-1', 'lb-2']
-  readonly done: string[] = []
+  readonly calls: string[] = []
   leftovers: { what: string; ok: boolean }[] = []
   healthy = true
-  suspended = 0
+  totalSuspendedMs = 0
   /** The probed application, and why it is not ready. */
   application: ApplicationFacts | undefined
   notReady: string | undefined
   #applicationOutages: { fromMs: number; toMs: number; every: number }[] = []
   #sink: MeasurementSink | undefined
   #outages: { fromMs: number; toMs: number }[] = []
-  #open: { script: Script; brokenMs?: number; mendedMs?: number } | undefined
+  #open: { script: Script; brokenMs?: number; revertedMs?: number } | undefined
   #set: { prefix: string; timer: NodeJS.Timeout; final: FinalState } | undefined
   #revision = 100
-  #end: (why: string) => void = () => {}
+  #end: (reason: string) => void = () => {}
 
   constructor(readonly scripts: Record<string, Script>) {}
 
   suspendedMs(): number {
-    return this.suspended
+    return this.totalSuspendedMs
   }
 
-  killWatcher(why: string): void {
-    this.#end(why)
+  killWatcher(reason: string): void {
+    this.#end(reason)
   }
 
   async measure(sink: MeasurementSink): Promise<Measurement> {
@@ -156,7 +156,7 @@ export class FakeEnvironment implements DrillEnvironment {
       }),
       cutPath: async (isCut) => {
         const atMs = monotonicMs()
-        this.done.push(isCut ? 'cut the path' : 'mend the path')
+        this.calls.push(isCut ? 'cut the path' : 'restore the path')
         if (isCut) this.#outages.push({ fromMs: atMs, toMs: Number.POSITIVE_INFINITY })
         else for (const outage of this.#outages) outage.toMs = Math.min(outage.toMs, atMs + 60)
       },
@@ -264,9 +264,9 @@ export class FakeEnvironment implements DrillEnvironment {
 
   async open(spec: FaultSpec): Promise<ActiveFault> {
     const script = this.scripts[spec.id] ?? {}
-    const state: { script: Script; brokenMs?: number; mendedMs?: number } = { script }
+    const state: { script: Script; brokenMs?: number; revertedMs?: number } = { script }
     this.#open = state
-    this.done.push(`open ${spec.id}`)
+    this.calls.push(`open ${spec.id}`)
 
     return {
       prepare: async () => undefined,
@@ -279,7 +279,7 @@ export class FakeEnvironment implements DrillEnvironment {
 
         const { outageMs = 0, every = 1 } = script.application ?? {}
         this.#applicationOutages.push({ fromMs: atMs, toMs: atMs + outageMs, every })
-        this.done.push(`inject ${spec.id}`)
+        this.calls.push(`inject ${spec.id}`)
         script.onInject?.()
 
         return { atMs }
@@ -291,16 +291,16 @@ export class FakeEnvironment implements DrillEnvironment {
       }),
       undo: async () => {
         const atMs = monotonicMs()
-        for (const one of [...this.#outages, ...this.#applicationOutages]) {
-          one.toMs = Math.min(one.toMs, atMs + 60)
+        for (const outage of [...this.#outages, ...this.#applicationOutages]) {
+          outage.toMs = Math.min(outage.toMs, atMs + 60)
         }
-        this.done.push(`undo ${spec.id}`)
+        this.calls.push(`undo ${spec.id}`)
 
         return { atMs }
       },
       awaitUndone: async () => {
-        state.mendedMs = monotonicMs()
-        return { proven: script.undoProven ?? true, says: 'pid 9 runs', atMs: state.mendedMs }
+        state.revertedMs = monotonicMs()
+        return { proven: script.undoProven ?? true, says: 'pid 9 runs', atMs: state.revertedMs }
       },
     }
   }
@@ -310,32 +310,32 @@ export class FakeEnvironment implements DrillEnvironment {
     return { headline: { probe: 'new connection', worstMs, formula: 'fixed' }, budgets: {} }
   }
 
-  #claims(): CheckResult[] {
+  #runChecks(): CheckResult[] {
     const state = this.#open
     const backMs =
-      state?.mendedMs === undefined
+      state?.revertedMs === undefined
         ? Number.NEGATIVE_INFINITY
-        : state.mendedMs + (state.script.redundancyMs ?? 0)
-    const holds = this.healthy && monotonicMs() >= backMs
+        : state.revertedMs + (state.script.redundancyMs ?? 0)
+    const passes = this.healthy && monotonicMs() >= backMs
 
     return [
       {
         id: 'etcd/members',
         claim: 'all members vote',
-        verdict: holds ? 'True' : 'False',
-        evidence: holds ? '3 of 3' : '2 of 3',
+        verdict: passes ? 'True' : 'False',
+        evidence: passes ? '3 of 3' : '2 of 3',
       },
     ]
   }
 
   async check(only?: readonly string[]): Promise<CheckResult[]> {
-    if (!only) return this.#claims()
+    if (!only) return this.#runChecks()
 
-    const seen = this.#open?.script.seenClaims ?? []
+    const failingChecks = this.#open?.script.failingChecks ?? []
     return only.map((id) => ({
       id,
       claim: id,
-      verdict: seen.includes(id) ? 'False' : 'True',
+      verdict: failingChecks.includes(id) ? 'False' : 'True',
       evidence: '',
     }))
   }
@@ -348,7 +348,7 @@ export class FakeEnvironment implements DrillEnvironment {
     for (;;) {
       if (signal.aborted) throw signal.reason
 
-      const results = this.#claims()
+      const results = this.#runChecks()
       const ok = results.every((result) => result.verdict === 'True')
       if (ok || monotonicMs() > endMs) return { ok, results }
 
@@ -363,12 +363,14 @@ export class FakeEnvironment implements DrillEnvironment {
         const { final } = this.#set ?? { final: { source: name, revision: 0, items: {} } }
         const items = { ...final.items }
         const first = Object.keys(items)[0]
-        if (this.#open?.script.loses && name === 'etcd cp-2' && first) delete items[first]
+        if (this.#open?.script.losesWrite && name === 'etcd cp-2' && first) delete items[first]
 
-        const told = name.startsWith('etcd')
-          ? Object.fromEntries(Object.entries(items).map(([k, { revision }]) => [k, { revision }]))
+        const reportedItems = name.startsWith('etcd')
+          ? Object.fromEntries(
+              Object.entries(items).map(([key, { revision }]) => [key, { revision }]),
+            )
           : items
-        return { source: name, revision: final.revision, items: told }
+        return { source: name, revision: final.revision, items: reportedItems }
       },
     }))
   }
@@ -378,9 +380,9 @@ export class FakeEnvironment implements DrillEnvironment {
   }
 
   async undoOpenFaults(): ReturnType<DrillEnvironment['undoOpenFaults']> {
-    this.done.push('undo open faults')
-    const found = this.leftovers
-    this.leftovers = found.filter((one) => !one.ok)
-    return found
+    this.calls.push('undo open faults')
+    const leftovers = this.leftovers
+    this.leftovers = leftovers.filter((leftover) => !leftover.ok)
+    return leftovers
   }
 }

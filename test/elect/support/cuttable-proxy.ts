@@ -18,19 +18,19 @@ export class CuttableProxy {
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
 
-    const it = new CuttableProxy(server, (server.address() as AddressInfo).port)
-    server.on('connection', (near) => it.#join(near, port))
-    return it
+    const proxy = new CuttableProxy(server, (server.address() as AddressInfo).port)
+    server.on('connection', (client) => proxy.#join(client, port))
+    return proxy
   }
 
-  #join(near: Socket, port: number): void {
-    const far = connect({ host: '127.0.0.1', port, noDelay: true })
-    near.setNoDelay(true)
-    far.pause()
+  #join(client: Socket, port: number): void {
+    const upstream = connect({ host: '127.0.0.1', port, noDelay: true })
+    client.setNoDelay(true)
+    upstream.pause()
 
     for (const [from, to] of [
-      [near, far],
-      [far, near],
+      [client, upstream],
+      [upstream, client],
     ] as const) {
       this.#sockets.add(from)
       from.on('data', (chunk) => to.write(chunk))
@@ -44,8 +44,8 @@ export class CuttableProxy {
 
     if (this.#cut) return
 
-    near.resume()
-    far.resume()
+    client.resume()
+    upstream.resume()
   }
 
   cut(): void {

@@ -7,7 +7,7 @@ export type Said = { type: string; [field: string]: unknown }
 
 /** A `quorate elect` process with its parsed output. */
 export class ElectorProcess {
-  readonly said: Said[] = []
+  readonly events: Said[] = []
   readonly exit: Promise<number | null>
   readonly process: ChildProcess
   #stderr = ''
@@ -25,15 +25,15 @@ export class ElectorProcess {
       },
     )
 
-    const line = createGuardLineReader((text) => {
+    const onData = createGuardLineReader((text) => {
       try {
-        this.said.push(JSON.parse(text) as Said)
+        this.events.push(JSON.parse(text) as Said)
       } catch {
         this.#stderr += `${text}\n`
       }
     })
 
-    this.process.stderr?.on('data', line)
+    this.process.stderr?.on('data', onData)
     this.exit = new Promise((resolve) => this.process.once('close', (code) => resolve(code)))
   }
 
@@ -47,7 +47,9 @@ export class ElectorProcess {
   }
 
   get active(): boolean {
-    const last = this.said.findLast((one) => ['elected', 'ended', 'standing-by'].includes(one.type))
+    const last = this.events.findLast((event) =>
+      ['elected', 'ended', 'standing-by'].includes(event.type),
+    )
     return last?.type === 'elected' && this.running
   }
 
@@ -62,19 +64,19 @@ export class ElectorProcess {
   }
 
   async until(
-    what: string,
-    holds: (it: ElectorProcess) => boolean,
-    limitMs = 60_000,
+    description: string,
+    condition: (elector: ElectorProcess) => boolean,
+    timeoutMs = 60_000,
   ): Promise<void> {
-    const limit = Date.now() + limitMs
-    while (!holds(this)) {
-      if (Date.now() > limit) {
+    const deadline = Date.now() + timeoutMs
+    while (!condition(this)) {
+      if (Date.now() > deadline) {
         throw new Error(
-          `waited in vain for ${what}: ${JSON.stringify(this.said.slice(-8))} ${this.#stderr}`,
+          `timed out waiting for ${description}: ${JSON.stringify(this.events.slice(-8))} ${this.#stderr}`,
         )
       }
 
-      await new Promise((done) => setTimeout(done, 5))
+      await new Promise((resolve) => setTimeout(resolve, 5))
     }
   }
 

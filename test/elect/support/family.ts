@@ -29,7 +29,7 @@ export const signal = (pids: readonly number[], name: NodeJS.Signals): void => {
     try {
       process.kill(pid, name)
     } catch {
-      // The process has just ended.
+      // The process has just exited.
     }
   }
 }

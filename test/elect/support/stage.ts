@@ -37,7 +37,7 @@ export interface Takeover {
   gapMs: number
 }
 
-const ms = (ns: bigint): number => Number(ns) / 1e6
+const toMs = (ns: bigint): number => Number(ns) / 1e6
 
 /** Electors of one lock, each with its own connection to the store, and their COMMANDs. */
 export class Stage {
@@ -50,12 +50,12 @@ export class Stage {
   readonly #family = new Set<number>()
 
   constructor(
-    private readonly flagsOf: (place: number) => readonly string[],
-    private readonly cut: (place: number) => void,
-    private readonly heal: (place: number) => void,
+    private readonly getFlags: (index: number) => readonly string[],
+    private readonly cut: (index: number) => void,
+    private readonly heal: (index: number) => void,
   ) {}
 
-  start(place: number): void {
+  start(index: number): void {
     const worker = join(import.meta.dirname, 'worker.mjs')
     const command = [
       process.execPath,
@@ -65,8 +65,8 @@ export class Stage {
       this.resource.path,
     ]
 
-    this.electors[place] = new ElectorProcess(
-      [...this.flagsOf(place), '--identity', `place-${place}`, '--', ...command],
+    this.electors[index] = new ElectorProcess(
+      [...this.getFlags(index), '--identity', `elector-${index}`, '--', ...command],
       { STUBBORN: '1' },
     )
   }
@@ -85,60 +85,64 @@ export class Stage {
       const [token, pid, at] = line.split(' ')
       if (!token || !at) continue
 
-      const known = byToken.get(BigInt(token))
-      if (!known) {
+      const run = byToken.get(BigInt(token))
+      if (!run) {
         byToken.set(BigInt(token), {
           token: BigInt(token),
           pid: Number(pid),
           firstNs: BigInt(at),
           lastNs: BigInt(at),
         })
-      } else if (known.pid !== Number(pid)) {
+      } else if (run.pid !== Number(pid)) {
         throw new Error(`two processes with token ${token}`)
       } else {
-        known.lastNs = BigInt(at)
+        run.lastNs = BigInt(at)
       }
     }
 
     return [...byToken.values()].sort((a, b) => (a.token < b.token ? -1 : 1))
   }
 
-  async #waitFor<T>(what: string, look: () => T | undefined, limitMs = 60_000): Promise<T> {
-    const limit = Date.now() + limitMs
+  async #waitFor<T>(
+    description: string,
+    poll: () => T | undefined,
+    timeoutMs = 60_000,
+  ): Promise<T> {
+    const deadline = Date.now() + timeoutMs
     for (;;) {
-      const found = look()
-      if (found !== undefined) return found
-      if (Date.now() > limit) {
+      const result = poll()
+      if (result !== undefined) return result
+      if (Date.now() > deadline) {
         const output = this.electors.map(
-          (elector) => JSON.stringify(elector.said.slice(-5)) + elector.stderr,
+          (elector) => JSON.stringify(elector.events.slice(-5)) + elector.stderr,
         )
-        throw new Error(`waited in vain for ${what}\n${output.join('\n')}`)
+        throw new Error(`timed out waiting for ${description}\n${output.join('\n')}`)
       }
 
-      await new Promise((done) => setTimeout(done, 5))
+      await new Promise((resolve) => setTimeout(resolve, 5))
     }
   }
 
   /** Index of the elector whose COMMAND was elected last and writes to the resource. */
-  async active(after = 0n): Promise<{ place: number; token: bigint }> {
-    return this.#waitFor('somebody active', () => {
+  async active(afterToken = 0n): Promise<{ index: number; token: bigint }> {
+    return this.#waitFor('an active elector', () => {
       // A process that was just continued may still write; these writes are rejected.
       const last = this.resource.writes.findLast((write) => write.accepted)
-      if (!last || last.token <= after) return undefined
+      if (!last || last.token <= afterToken) return undefined
 
-      const place = this.electors.findIndex(
+      const index = this.electors.findIndex(
         (elector) =>
-          elector.active && elector.said.some((output) => output.token === String(last.token)),
+          elector.active && elector.events.some((event) => event.token === String(last.token)),
       )
 
-      return place < 0 ? undefined : { place, token: last.token }
+      return index < 0 ? undefined : { index, token: last.token }
     })
   }
 
   /** Injects a fault into the active elector, waits for the next one, and reverts the fault. */
   async takeover(fault: Fault): Promise<Takeover> {
-    const { place, token } = await this.active()
-    const elector = this.electors[place] as ElectorProcess
+    const { index, token } = await this.active()
+    const elector = this.electors[index] as ElectorProcess
     const { guards, workers } = elector.family()
     for (const pid of [elector.pid, ...guards, ...workers]) this.#family.add(pid)
 
@@ -149,39 +153,41 @@ export class Stage {
     if (fault === 'kill both') signal([elector.pid, ...guards], 'SIGKILL')
     if (fault === 'freeze') elector.process.kill('SIGSTOP')
     if (fault === 'freeze all') signal([elector.pid, ...guards, ...workers], 'SIGSTOP')
-    if (fault === 'partition' || fault === 'freeze both') this.cut(place)
+    if (fault === 'partition' || fault === 'freeze both') this.cut(index)
 
-    // Its guard hangs and it is cut off, so the elector itself has to end COMMAND.
+    // Its guard hangs and it is cut off, so the elector itself has to stop COMMAND.
     if (fault === 'freeze both') signal(guards, 'SIGSTOP')
 
     const next = await this.active(token)
     if (fault.startsWith('freeze')) signal([elector.pid, ...guards, ...workers], 'SIGCONT')
-    this.heal(place)
-    await this.#waitFor('the old one to be gone', () => (workers.some(isAlive) ? undefined : true))
+    this.heal(index)
+    await this.#waitFor('the previous COMMAND to exit', () =>
+      workers.some(isAlive) ? undefined : true,
+    )
     if (!elector.running || fault === 'clean' || fault.startsWith('kill')) {
       await elector.exit
-      this.start(place)
+      this.start(index)
     }
 
     const runs = this.runs()
-    const before = runs.find((run) => run.token === token) as Run
-    const after = runs.find((run) => run.token === next.token) as Run
+    const previousRun = runs.find((run) => run.token === token) as Run
+    const nextRun = runs.find((run) => run.token === next.token) as Run
     const elected = this.electors
-      .flatMap((one) => one.said)
-      .find((one) => one.type === 'elected' && one.token === String(next.token))
+      .flatMap((candidate) => candidate.events)
+      .find((event) => event.type === 'elected' && event.token === String(next.token))
     const electedMs = Date.parse(String(elected?.time)) - startMs
 
-    const done = {
+    const takeover = {
       fault,
       from: token,
       to: next.token,
       electedMs,
-      ms: ms(after.firstNs - startNs),
-      gapMs: ms(after.firstNs - before.lastNs),
+      ms: toMs(nextRun.firstNs - startNs),
+      gapMs: toMs(nextRun.firstNs - previousRun.lastNs),
     }
 
-    this.takeovers.push(done)
-    return done
+    this.takeovers.push(takeover)
+    return takeover
   }
 
   async stop(): Promise<void> {

@@ -6,7 +6,7 @@ import { fakeFleet } from '../../../../src/machine/fake.js'
 import { type Cluster, controlPlanes, nodes } from '../../../../src/model/cluster.js'
 
 const directory = resolve(import.meta.dirname, '../../../../examples')
-/** An example with files that only its user has. */
+/** This example refers to files that the user must provide, so it cannot be loaded. */
 const ownEtcd = 'your-own-etcd.yaml'
 
 const load = (name: string): Cluster => {
@@ -16,14 +16,16 @@ const load = (name: string): Cluster => {
   )
   if (!cluster) throw new Error(`${name} is refused`)
 
-  // For a hosted control plane, the scope of its drill.
+  // For a hosted control plane, return the drill scope, which includes the host cluster's nodes.
   return cluster.hosted
-    ? buildDrillScope({ cluster, fleet: nobody }, { cluster: cluster.hosted.host, fleet: nobody })
-        .cluster
+    ? buildDrillScope(
+        { cluster, fleet: emptyFleet },
+        { cluster: cluster.hosted.host, fleet: emptyFleet },
+      ).cluster
     : cluster
 }
 
-const nobody = fakeFleet([])
+const emptyFleet = fakeFleet([])
 
 /** Every example of a cluster, by its name without extension. */
 export const examples: ReadonlyMap<string, Cluster> = new Map(
@@ -39,10 +41,12 @@ export const examples: ReadonlyMap<string, Cluster> = new Map(
 
 /** Machines that run the API servers of a healthy cluster. */
 export const serversOf = (cluster: Cluster): string[] =>
-  (cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster)).map((m) => m.name)
+  (cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster)).map(
+    (machine) => machine.name,
+  )
 
 export const example = (name: string): Cluster => {
-  const found = examples.get(name)
-  if (!found) throw new Error(`no example ${name}`)
-  return found
+  const cluster = examples.get(name)
+  if (!cluster) throw new Error(`no example ${name}`)
+  return cluster
 }

@@ -8,7 +8,7 @@ import {
 import type { FinalState } from '../../../../src/drill/history/types.js'
 import { TestCa } from '../../../client/support/certificates.js'
 
-interface Stored {
+interface StoredObject {
   metadata: {
     name: string
     labels?: Record<string, string>
@@ -38,8 +38,8 @@ export class TestApi {
   refuse = 0
   /** Responds to this many requests with status 500. */
   fail = 0
-  readonly #objects = new Map<string, Stored>()
-  readonly #log: { type: string; object: Stored }[] = []
+  readonly #objects = new Map<string, StoredObject>()
+  readonly #log: { type: string; object: StoredObject }[] = []
   readonly #watchers = new Set<{ set: string; write: (line: string) => void }>()
   #server: Http2SecureServer | undefined
   port = 0
@@ -61,15 +61,15 @@ export class TestApi {
       allowHTTP1: true,
     }
 
-    const it = createSecureServer(
+    const httpServer = createSecureServer(
       options,
       (request, response) => void this.#serve(request, response),
     )
-    it.on('sessionError', () => undefined)
-    it.on('error', () => undefined)
-    this.#server = it
-    await new Promise<void>((resolve) => it.listen(0, '127.0.0.1', () => resolve()))
-    this.port = (it.address() as { port: number }).port
+    httpServer.on('sessionError', () => undefined)
+    httpServer.on('error', () => undefined)
+    this.#server = httpServer
+    await new Promise<void>((resolve) => httpServer.listen(0, '127.0.0.1', () => resolve()))
+    this.port = (httpServer.address() as { port: number }).port
   }
 
   stop(): void {
@@ -77,9 +77,9 @@ export class TestApi {
   }
 
   /** Creates an object of a set without a request. Returns its revision. */
-  make(set: string, name: string): number {
+  create(set: string, name: string): number {
     const object = { metadata: { name, labels: { 'quorate.dev/set': set } }, data: { v: name } }
-    this.#answer(
+    this.#handle(
       'POST',
       new URL('https://kubernetes/api/v1/namespaces/drill/configmaps'),
       JSON.stringify(object),
@@ -96,12 +96,12 @@ export class TestApi {
   }
 
   final(set: string): FinalState {
-    const own = [...this.#objects.values()].filter(
-      (one) => one.metadata.labels?.['quorate.dev/set'] === set,
+    const objects = [...this.#objects.values()].filter(
+      (candidate) => candidate.metadata.labels?.['quorate.dev/set'] === set,
     )
-    const items = own.map((one) => [
-      one.metadata.name,
-      { value: one.data?.v ?? '', revision: Number(one.metadata.resourceVersion) },
+    const items = objects.map((candidate) => [
+      candidate.metadata.name,
+      { value: candidate.data?.v ?? '', revision: Number(candidate.metadata.resourceVersion) },
     ])
 
     return { source: 'api', revision: this.revision, items: Object.fromEntries(items) }
@@ -124,10 +124,10 @@ export class TestApi {
     const url = new URL(request.url ?? '/', 'https://kubernetes')
     if (this.fail > 0) {
       this.fail--
-      return this.#say(response, 500, { reason: 'InternalError' })
+      return this.#respond(response, 500, { reason: 'InternalError' })
     }
 
-    if (this.mode === '500') return this.#say(response, 500, { reason: 'InternalError' })
+    if (this.mode === '500') return this.#respond(response, 500, { reason: 'InternalError' })
     if (this.mode === 'after-headers') {
       response.writeHead(200, { 'content-type': 'application/json', 'content-length': '100' })
       response.write('{')
@@ -136,61 +136,65 @@ export class TestApi {
 
     if (url.searchParams.get('watch')) return this.#watch(request, response, url)
     if (this.mode === 'no-namespace' && request.method === 'POST') {
-      this.#say(response, 404, { reason: 'NotFound' })
+      this.#respond(response, 404, { reason: 'NotFound' })
       return
     }
 
-    const [status, answer] = this.#answer(request.method ?? 'GET', url, body)
+    const [status, responseBody] = this.#handle(request.method ?? 'GET', url, body)
     if (this.swallow > 0 && request.method !== 'GET') {
       this.swallow--
       return
     }
 
-    this.#say(response, status, answer)
+    this.#respond(response, status, responseBody)
   }
 
-  #say(response: Http2ServerResponse, status: number, answer: unknown): void {
+  #respond(response: Http2ServerResponse, status: number, responseBody: unknown): void {
     if (response.writableEnded || response.destroyed) return
     response.writeHead(status, { 'content-type': 'application/json' })
-    response.end(JSON.stringify(answer))
+    response.end(JSON.stringify(responseBody))
   }
 
-  #answer(method: string, url: URL, body: string): [number, unknown] {
+  #handle(method: string, url: URL, body: string): [number, unknown] {
     const [, collection = '', name] =
       /\/(configmaps|replicasets|pods|namespaces)(?:\/([^/]+))?$/.exec(url.pathname) ?? []
     if (collection === '' || name === 'default') {
       return [200, { kind: 'Namespace', metadata: { name: 'default' } }]
     }
 
-    const at = `${collection}/${name ?? ''}`
+    const pathKey = `${collection}/${name ?? ''}`
     if (method === 'GET' && name === undefined) {
       const [label = '', value] = url.searchParams.get('labelSelector')?.split('=') ?? []
-      const has = (one?: string): boolean =>
-        value === undefined ? one !== undefined : one === value
+      const matchesSelector = (labelValue?: string): boolean =>
+        value === undefined ? labelValue !== undefined : labelValue === value
 
-      const own = [...this.#objects].flatMap(([key, one]) =>
-        key.startsWith(at) && has(one.metadata.labels?.[label]) ? [one] : [],
+      const objects = [...this.#objects].flatMap(([key, candidate]) =>
+        key.startsWith(pathKey) && matchesSelector(candidate.metadata.labels?.[label])
+          ? [candidate]
+          : [],
       )
-      return [200, { metadata: { resourceVersion: String(this.revision) }, items: own }]
+      return [200, { metadata: { resourceVersion: String(this.revision) }, items: objects }]
     }
 
     if (method === 'GET') {
-      return this.#objects.has(at) ? [200, this.#objects.get(at)] : [404, { reason: 'NotFound' }]
+      return this.#objects.has(pathKey)
+        ? [200, this.#objects.get(pathKey)]
+        : [404, { reason: 'NotFound' }]
     }
 
-    const given = (body ? JSON.parse(body) : {}) as Stored
-    const key = method === 'POST' ? `${collection}/${given.metadata.name}` : at
-    const known = this.#objects.get(key)
-    if (method === 'POST' && known) return [409, { reason: 'AlreadyExists' }]
-    if (method !== 'POST' && !known && !(method === 'PATCH' && collection === 'namespaces')) {
+    const submitted = (body ? JSON.parse(body) : {}) as StoredObject
+    const key = method === 'POST' ? `${collection}/${submitted.metadata.name}` : pathKey
+    const existing = this.#objects.get(key)
+    if (method === 'POST' && existing) return [409, { reason: 'AlreadyExists' }]
+    if (method !== 'POST' && !existing && !(method === 'PATCH' && collection === 'namespaces')) {
       return [404, { reason: 'NotFound' }]
     }
 
-    const expected = given.metadata?.resourceVersion
+    const expectedVersion = submitted.metadata?.resourceVersion
     if (
       method === 'PUT' &&
-      expected !== undefined &&
-      expected !== known?.metadata.resourceVersion
+      expectedVersion !== undefined &&
+      expectedVersion !== existing?.metadata.resourceVersion
     ) {
       return [409, { reason: 'Conflict' }]
     }
@@ -198,33 +202,33 @@ export class TestApi {
     const resourceVersion = String(++this.revision)
     if (method === 'DELETE') {
       this.#objects.delete(key)
-      if (known) {
-        this.#tell(collection, 'DELETED', {
-          ...known,
-          metadata: { ...known.metadata, resourceVersion },
+      if (existing) {
+        this.#notifyWatchers(collection, 'DELETED', {
+          ...existing,
+          metadata: { ...existing.metadata, resourceVersion },
         })
       }
 
       return [200, { status: 'Success' }]
     }
 
-    const generation = (known?.metadata.generation ?? 0) + 1
-    const metadata = { ...known?.metadata, ...given.metadata, resourceVersion, generation }
+    const generation = (existing?.metadata.generation ?? 0) + 1
+    const metadata = { ...existing?.metadata, ...submitted.metadata, resourceVersion, generation }
     const status = { observedGeneration: generation, conditions: [{ type: 'PodScheduled' }] }
 
     const object = {
-      ...known,
-      ...given,
-      metadata: metadata as Stored['metadata'],
+      ...existing,
+      ...submitted,
+      metadata: metadata as StoredObject['metadata'],
       ...(collection === 'configmaps' ? {} : { status }),
     }
 
     this.#objects.set(key, object)
-    this.#tell(collection, known ? 'MODIFIED' : 'ADDED', object)
+    this.#notifyWatchers(collection, existing ? 'MODIFIED' : 'ADDED', object)
     return [method === 'POST' ? 201 : 200, object]
   }
 
-  #tell(collection: string, type: string, object: Stored): void {
+  #notifyWatchers(collection: string, type: string, object: StoredObject): void {
     if (collection !== 'configmaps') return
 
     this.#log.push({ type, object })
@@ -237,23 +241,23 @@ export class TestApi {
 
   #watch(request: Http2ServerRequest, response: Http2ServerResponse, url: URL): void {
     const set = url.searchParams.get('labelSelector')?.split('=')[1] ?? ''
-    const from = Number(url.searchParams.get('resourceVersion'))
+    const fromRevision = Number(url.searchParams.get('resourceVersion'))
     response.writeHead(200, { 'content-type': 'application/json' })
 
-    const one = { set, write: (line: string) => void response.write(line) }
+    const watcher = { set, write: (line: string) => void response.write(line) }
     for (const event of this.#log) {
       if (
-        Number(event.object.metadata.resourceVersion) > from &&
+        Number(event.object.metadata.resourceVersion) > fromRevision &&
         event.object.metadata.labels?.['quorate.dev/set'] === set
       ) {
-        one.write(`${JSON.stringify(event)}\n`)
+        watcher.write(`${JSON.stringify(event)}\n`)
       }
     }
 
-    this.#watchers.add(one)
-    const gone = (): boolean => this.#watchers.delete(one)
-    request.on('close', gone)
-    response.on('close', gone)
-    request.stream?.on('close', gone)
+    this.#watchers.add(watcher)
+    const removeWatcher = (): boolean => this.#watchers.delete(watcher)
+    request.on('close', removeWatcher)
+    response.on('close', removeWatcher)
+    request.stream?.on('close', removeWatcher)
   }
 }

@@ -10,30 +10,33 @@ export type ProxyMode = 'open' | 'refuse' | 'silent' | 'reset'
 export class FaultyProxy {
   #server: Server | undefined
   #mode: ProxyMode = 'open'
-  readonly #pairs = new Set<Socket>()
+  readonly #sockets = new Set<Socket>()
   port = 0
   /** Number of connections so far. */
   accepted = 0
 
-  constructor(private readonly behind: number) {}
+  constructor(private readonly upstreamPort: number) {}
 
   async open(): Promise<void> {
     this.#mode = 'open'
     await this.#listen()
   }
 
-  /** Connections that were silent never work again, like those to a machine without power. */
+  /**
+   * Connections that hung in the mode `silent` never work again, like those to a machine without
+   * power.
+   */
   async set(mode: ProxyMode): Promise<void> {
     this.#mode = mode
     if (mode === 'refuse') {
       const server = this.#server
       this.#server = undefined
       server?.close()
-      for (const socket of this.#pairs) socket.resetAndDestroy()
+      for (const socket of this.#sockets) socket.resetAndDestroy()
     } else if (mode === 'reset') {
-      for (const socket of this.#pairs) socket.resetAndDestroy()
+      for (const socket of this.#sockets) socket.resetAndDestroy()
     } else if (mode === 'silent') {
-      for (const socket of this.#pairs) {
+      for (const socket of this.#sockets) {
         socket.unpipe()
         socket.pause()
       }
@@ -44,7 +47,7 @@ export class FaultyProxy {
 
   async close(): Promise<void> {
     this.#server?.close()
-    for (const socket of this.#pairs) socket.destroy()
+    for (const socket of this.#sockets) socket.destroy()
   }
 
   #listen(): Promise<void> {
@@ -63,7 +66,7 @@ export class FaultyProxy {
 
   #accept(client: Socket): void {
     this.accepted++
-    this.#keep(client)
+    this.#track(client)
     if (this.#mode === 'reset') {
       client.resetAndDestroy()
       return
@@ -75,8 +78,8 @@ export class FaultyProxy {
     }
 
     client.setNoDelay()
-    const server = connect({ host: '127.0.0.1', port: this.behind, noDelay: true })
-    this.#keep(server)
+    const server = connect({ host: '127.0.0.1', port: this.upstreamPort, noDelay: true })
+    this.#track(server)
     client.pipe(server).pipe(client)
 
     // In this mode, the client does not see that the server closed its connection.
@@ -84,9 +87,9 @@ export class FaultyProxy {
     server.on('close', () => this.#mode !== 'silent' && client.destroy())
   }
 
-  #keep(socket: Socket): void {
-    this.#pairs.add(socket)
+  #track(socket: Socket): void {
+    this.#sockets.add(socket)
     socket.on('error', () => undefined)
-    socket.on('close', () => this.#pairs.delete(socket))
+    socket.on('close', () => this.#sockets.delete(socket))
   }
 }

@@ -6,21 +6,25 @@ export const isLate = ({ why = '' }: Sample): boolean =>
   why.endsWith(' timeout') || why === 'not sent'
 
 /**
- * The target began to fail between `brokenMs` and `refusedMs`, and recovered between `mendedMs` and
- * `healedMs`. Checks this by the order of events alone: no request within the outage succeeded, and
- * none outside of it failed, unless it was late.
+ * The target began to fail between `brokenMs` and `refusedMs`, and recovered between `revertedMs`
+ * and `healedMs`. Checks this by the order of events alone: no request within the outage succeeded,
+ * and none outside of it failed, unless it was late.
  */
 export const expectOutage = (
   samples: readonly Sample[],
-  times: { brokenMs: number; refusedMs: number; mendedMs: number; healedMs: number },
+  times: { brokenMs: number; refusedMs: number; revertedMs: number; healedMs: number },
 ) => {
-  const counted = samples.filter((sample) => !sample.void)
-  const within = counted.filter(({ atMs }) => atMs > times.refusedMs && atMs < times.mendedMs)
-  expect(within.filter(({ ok }) => !ok).length).toBeGreaterThan(0)
-  expect(within.filter(({ ok, atMs, tookMs }) => ok && atMs + tookMs < times.mendedMs)).toEqual([])
+  const validSamples = samples.filter((sample) => !sample.void)
+  const duringOutage = validSamples.filter(
+    ({ atMs }) => atMs > times.refusedMs && atMs < times.revertedMs,
+  )
+  expect(duringOutage.filter(({ ok }) => !ok).length).toBeGreaterThan(0)
+  expect(
+    duringOutage.filter(({ ok, atMs, tookMs }) => ok && atMs + tookMs < times.revertedMs),
+  ).toEqual([])
 
-  const outside = counted.filter(
+  const outsideOutage = validSamples.filter(
     ({ atMs, tookMs }) => atMs + tookMs < times.brokenMs || atMs > times.healedMs,
   )
-  expect(outside.filter((one) => !one.ok && !isLate(one))).toEqual([])
+  expect(outsideOutage.filter((sample) => !sample.ok && !isLate(sample))).toEqual([])
 }
