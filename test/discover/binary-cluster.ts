@@ -5,7 +5,7 @@ import type { Host, World } from './world.js'
 export const ip = (n: number) => `192.0.2.${n}`
 export const vip = ip(10)
 
-const haproxy = `defaults
+const haproxyConfig = `defaults
   mode tcp
   timeout connect 4s
 frontend api
@@ -15,12 +15,12 @@ backend kube-apiservers
 ${[21, 22, 23].map((n) => `  server s${n} ${ip(n)}:6443 check inter 3s fall 4`).join('\n')}
 `
 
-const balancer = (n: number, peer: number | undefined, holds: boolean): Host => ({
+const balancer = (n: number, peer: number | undefined, holdsVip: boolean): Host => ({
   name: `lb-${n - 10}`,
-  addresses: [ip(n), ...(holds ? [vip] : [])],
+  addresses: [ip(n), ...(holdsVip ? [vip] : [])],
   runs: ['haproxy -f /opt/lb/api.cfg', 'keepalived -n'],
   files: {
-    '/opt/lb/api.cfg': haproxy,
+    '/opt/lb/api.cfg': haproxyConfig,
     '/etc/keepalived/keepalived.conf': 'include api.conf\n',
     '/etc/keepalived/api.conf': `vrrp_instance api {\n interface eth0\n virtual_router_id 7\n advert_int 2\n${peer ? ` unicast_peer {\n ${ip(peer)}\n }\n` : ''} virtual_ipaddress {\n ${vip}\n }\n}\n`,
   },
@@ -32,7 +32,7 @@ const controlPlane = (n: number): Host => ({
   runs: [`kube-apiserver --etcd-servers=http://${ip(41)}:2379 --shutdown-delay-duration 1m5s`],
 })
 
-/** Installed from binaries, with an API that does not answer. */
+/** A cluster that was installed from binaries, and whose API does not respond. */
 export const hosts = ({
   unicast = true,
   neighbours = { [vip]: 'aa', [ip(11)]: 'aa', [ip(99)]: 'bb' },
@@ -56,5 +56,5 @@ export const hosts = ({
   { name: 'printer', addresses: [ip(99)] },
 ]
 
-export const discoverOf = (world: World, named = [`admin@${ip(31)}`], known = []) =>
-  withDiscovery({ hosts: named, known }, async (discovery) => discovery, world)
+export const discoverOf = (logins: World, namedHosts = [`admin@${ip(31)}`], knownMachines = []) =>
+  withDiscovery({ hosts: namedHosts, known: knownMachines }, async (discovery) => discovery, logins)

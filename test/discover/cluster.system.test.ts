@@ -4,16 +4,17 @@ import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
 import { discoverOf, hosts, ip, vip } from './binary-cluster.js'
 import { World } from './world.js'
 
-const namesIn = ({ hosts }) => hosts.map(({ name }) => name)
-const all = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']
+const listHostNames = ({ hosts }) => hosts.map(({ name }) => name)
+const allNames = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']
 
-describe('the search for machines', () => {
-  it('finds all from one worker, with its login, and tries no other address', async () => {
-    const world = new World(hosts())
-    const discovery = await discoverOf(world)
-    expect(namesIn(discovery)).toEqual(all)
+describe('machine discovery', () => {
+  it('finds all machines from one worker, with its login, and tries no other address', async () => {
+    const logins = new World(hosts())
+    const discovery = await discoverOf(logins)
+
+    expect(listHostNames(discovery)).toEqual(allNames)
     expect(discovery.endpoint).toEqual({ host: vip, port: 6443, address: vip })
-    expect([...world.tried].sort()).toEqual([11, 12, 21, 22, 23, 31, 41].map(ip))
+    expect([...logins.tried].sort()).toEqual([11, 12, 21, 22, 23, 31, 41].map(ip))
     expect(listDiscoveredMachines(discovery)[0]).toEqual({
       name: 'lb-1',
       address: ip(11),
@@ -24,56 +25,59 @@ describe('the search for machines', () => {
   })
 
   it('never keeps the virtual IP as the address of its holder', async () => {
-    const world = () =>
+    const createLogins = () =>
       new World(hosts({ neighbours: {} }), [vip, ...[12, 21, 22, 23, 31, 41].map(ip)])
 
-    for (const named of [ip(31), vip]) {
-      const [holder] = listDiscoveredMachines(await discoverOf(world(), [named]))
+    for (const namedHost of [ip(31), vip]) {
+      const [holder] = listDiscoveredMachines(await discoverOf(createLogins(), [namedHost]))
       expect(holder).toMatchObject({ name: 'lb-1', address: ip(11), hostName: vip })
     }
   })
 
-  it('says that it cannot find a peer of multicast, and takes it from the user', async () => {
-    const world = () => new World(hosts({ unicast: false }))
-    const alone = await discoverOf(world())
-    expect(namesIn(alone)).not.toContain('lb-2')
-    expect(alone.unexamined).toContainEqual({
+  it('says that it cannot find a multicast peer, and accepts it from the user', async () => {
+    const createLogins = () => new World(hosts({ unicast: false }))
+    const withoutPeer = await discoverOf(createLogins())
+
+    expect(listHostNames(withoutPeer)).not.toContain('lb-2')
+    expect(withoutPeer.unexamined).toContainEqual({
       what: 'other load balancers',
       reason: expect.stringContaining('multicast'),
     })
 
-    const both = await discoverOf(world(), [ip(31), ip(12)])
-    expect(namesIn(both)).toEqual(all)
-    expect(both.unexamined.map(({ what }) => what)).not.toContain('other load balancers')
+    const withPeer = await discoverOf(createLogins(), [ip(31), ip(12)])
+    expect(listHostNames(withPeer)).toEqual(allNames)
+    expect(withPeer.unexamined.map(({ what }) => what)).not.toContain('other load balancers')
   })
 
-  it('names a dead machine and one with an unknown host key, and goes on', async () => {
-    const some = hosts().map((host) => ({ ...host, isDown: host.name === 'lb-2' }))
-    const discovery = await discoverOf(new World(some, [11, 12, 21, 23, 31, 41].map(ip)))
-    expect(namesIn(discovery)).toEqual(['cp-1', 'cp-3', 'etcd-1', 'lb-1', 'w-1'])
+  it('names a dead machine and one with an unknown host key, and continues', async () => {
+    const partlyDownHosts = hosts().map((host) => ({ ...host, isDown: host.name === 'lb-2' }))
+    const discovery = await discoverOf(new World(partlyDownHosts, [11, 12, 21, 23, 31, 41].map(ip)))
+
+    expect(listHostNames(discovery)).toEqual(['cp-1', 'cp-3', 'etcd-1', 'lb-1', 'w-1'])
     expect(discovery.unreached).toMatchObject([
       { address: ip(12), roles: ['balancer'] },
       { address: ip(22), reason: expect.stringContaining('not in known_hosts') },
     ])
   })
 
-  it('keeps a dead load balancer of an earlier survey', async () => {
-    const earlier = listDiscoveredMachines(
+  it('keeps a dead load balancer from an earlier discovery', async () => {
+    const knownMachines = listDiscoveredMachines(
       await discoverOf(new World(hosts({ unicast: false })), [ip(31), ip(12)]),
     )
-    const some = hosts({ unicast: false }).map((host) => ({
+    const partlyDownHosts = hosts({ unicast: false }).map((host) => ({
       ...host,
       isDown: host.name === 'lb-2',
     }))
-    const { unreached } = await discoverOf(new World(some), [], earlier)
+    const { unreached } = await discoverOf(new World(partlyDownHosts), [], knownMachines)
 
     expect(unreached).toMatchObject([{ name: 'lb-2', roles: ['balancer'] }])
   })
 
-  it('says that the endpoint is not its to read', async () => {
+  it('reports that it cannot inspect the load balancers behind the endpoint', async () => {
     const discovery = await discoverOf(
       new World(hosts({ neighbours: {} }).filter(({ name }) => !name.startsWith('lb'))),
     )
+
     expect(discovery.unreached).toEqual([])
     expect(discovery.unexamined[0].what).toBe(`the load balancers at ${vip}`)
   })
@@ -81,6 +85,7 @@ describe('the search for machines', () => {
 
 it('an observed cluster has the timings and services that were found, and survives JSON', async () => {
   const cluster = buildObservedCluster(await discoverOf(new World(hosts())), 'shop', [ip(31)])
+
   expect(cluster).toMatchObject({
     balancer: 'haproxy-keepalived',
     virtualRouterId: 7,

@@ -12,17 +12,17 @@ import { kubeconfig } from '../doctor/live/surveys.js'
 import { mayMount } from '../machine/may-mount.js'
 
 /**
- * The real scripts, in namespaces that have only the processes of this test. Each program is a
- * shell under its name.
+ * Runs the real guest scripts in namespaces that contain only the processes of this test. Each
+ * component is a copy of /bin/sh with the name of that component.
  */
 describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
-  const dir = mkdtempSync(join(tmpdir(), 'q-survey-'))
-  const at = (name: string) => join(dir, name)
-  const listing = () => readdirSync(dir, { recursive: true }).sort()
+  const dir = mkdtempSync(join(tmpdir(), 'q-discover-'))
+  const toPath = (name: string) => join(dir, name)
+  const listFiles = () => readdirSync(dir, { recursive: true }).sort()
   let child: ReturnType<typeof spawn>
-  let found: Awaited<ReturnType<typeof discoverHost>>
+  let discovery: Awaited<ReturnType<typeof discoverHost>>
   let key: string
-  let before: unknown
+  let filesBefore: unknown
 
   beforeAll(async () => {
     const leaf = await (await TestCa.make()).leaf('api', { dns: ['api.example'] })
@@ -35,54 +35,59 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
         'kind: EncryptionConfiguration\nresources:\n- providers:\n  - aescbc:\n      keys:\n      - name: a\n        secret: c2VjcmV0\n',
       'haproxy.d/1.cfg': 'global\n',
       'haproxy.d/notes.txt': 'not read\n',
-      'keepalived.conf': `include more/*.conf\n# include ${at('haproxy.d/notes.txt')}\n`,
-      'more/check.conf': `include ../keepalived.conf.none\nvrrp_script a {\n script "${at('check.sh')} 6443"\n}\nvrrp_script b {\n script ${at('missing.sh')}\n}\n`,
+      'keepalived.conf': `include more/*.conf\n# include ${toPath('haproxy.d/notes.txt')}\n`,
+      'more/check.conf': `include ../keepalived.conf.none\nvrrp_script a {\n script "${toPath('check.sh')} 6443"\n}\nvrrp_script b {\n script ${toPath('missing.sh')}\n}\n`,
       'check.sh': '#!/bin/sh\n',
       'large.conf': 'x'.repeat(2 ** 20 + 1),
     }
 
     for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(at(name)), { recursive: true })
-      writeFileSync(at(name), text, { mode: 0o600 })
+      mkdirSync(dirname(toPath(name)), { recursive: true })
+      writeFileSync(toPath(name), text, { mode: 0o600 })
     }
 
-    const programs = {
-      kubelet: `--kubeconfig '${at('my files/kubelet.kubeconfig')}' --pod-manifest-path=${at('none')}`,
-      'kube-apiserver': `--tls-cert-file=both.pem --encryption-provider-config=${at('keys.yaml')}`,
+    const flagsByBinary = {
+      kubelet: `--kubeconfig '${toPath('my files/kubelet.kubeconfig')}' --pod-manifest-path=${toPath('none')}`,
+      'kube-apiserver': `--tls-cert-file=both.pem --encryption-provider-config=${toPath('keys.yaml')}`,
       'kube-controller-manager': '',
-      haproxy: `-f ${at('haproxy.d')}`,
-      keepalived: `--use-file=${at('keepalived.conf')}`,
-      nginx: `-c ${at('large.conf')}`,
+      haproxy: `-f ${toPath('haproxy.d')}`,
+      keepalived: `--use-file=${toPath('keepalived.conf')}`,
+      nginx: `-c ${toPath('large.conf')}`,
       etcd: '--name=flag',
     }
 
-    for (const name of Object.keys(programs)) copyFileSync('/bin/sh', at(name))
-    const starts = Object.entries(programs).map(([name, flags]) => `./${name} idle ${flags} <&3 &`)
-    writeFileSync(at('idle'), 'echo started; read -r _\n')
+    for (const name of Object.keys(flagsByBinary)) copyFileSync('/bin/sh', toPath(name))
+    const startCommands = Object.entries(flagsByBinary).map(
+      ([name, flags]) => `./${name} idle ${flags} <&3 &`,
+    )
+    writeFileSync(toPath('idle'), 'echo started; read -r _\n')
 
-    const script = `exec 3<&0; export ETCD_NAME=variable ETCD_DATA_DIR=/data OTHER=hidden\n${starts.join('\n')}\nwait`
+    const script = `exec 3<&0; export ETCD_NAME=variable ETCD_DATA_DIR=/data OTHER=hidden\n${startCommands.join('\n')}\nwait`
     child = spawn(
       'unshare',
       ['--pid', '--fork', '--kill-child', '--net', '--mount-proc', 'sh', '-c', script],
       { cwd: dir },
     )
 
-    for (let lines = ''; lines.split('started').length <= starts.length; ) {
+    for (let lines = ''; lines.split('started').length <= startCommands.length; ) {
       lines += await once(child.stdout, 'data')
     }
 
-    const enter = [
+    const nsenter = [
       'nsenter',
       ...['net', 'mount'].map(
-        (one) => `--${one}=/proc/${child.pid}/ns/${one === 'mount' ? 'mnt' : one}`,
+        (namespace) =>
+          `--${namespace}=/proc/${child.pid}/ns/${namespace === 'mount' ? 'mnt' : namespace}`,
       ),
     ]
 
     const sh = (text: string) =>
-      runProcess([...enter, `--pid=/proc/${child.pid}/ns/pid_for_children`, 'sh'], { stdin: text })
+      runProcess([...nsenter, `--pid=/proc/${child.pid}/ns/pid_for_children`, 'sh'], {
+        stdin: text,
+      })
 
-    before = listing()
-    found = await discoverHost({ name: 'h', address: '192.0.2.1', sh })
+    filesBefore = listFiles()
+    discovery = await discoverHost({ name: 'h', address: '192.0.2.1', sh })
   }, 120_000)
 
   afterAll(async () => {
@@ -91,11 +96,11 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
     rmSync(dir, { recursive: true })
   })
 
-  it('shows its files through its processes, and keeps them as they are', () => {
-    const own = found.host.files.flatMap(({ path }) =>
+  it('has its files found through its processes, and left unchanged', () => {
+    const testFiles = discovery.host.files.flatMap(({ path }) =>
       path.startsWith(dir) ? path.slice(dir.length + 1) : [],
     )
-    expect(own.sort()).toEqual([
+    expect(testFiles.sort()).toEqual([
       'check.sh',
       'haproxy.d/1.cfg',
       'keepalived.conf',
@@ -103,30 +108,34 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
       'more/check.conf',
       'my files/kubelet.kubeconfig',
     ])
-    expect(findRunningProcess(found.host, 'haproxy').configs).toEqual([at('haproxy.d/1.cfg')])
-    expect(findRunningProcess(found.host, 'kube-controller-manager')).toBeDefined()
-    expect(findRunningProcess(found.host, 'etcd').flags).toEqual({
+    expect(findRunningProcess(discovery.host, 'haproxy').configs).toEqual([
+      toPath('haproxy.d/1.cfg'),
+    ])
+    expect(findRunningProcess(discovery.host, 'kube-controller-manager')).toBeDefined()
+    expect(findRunningProcess(discovery.host, 'etcd').flags).toEqual({
       name: 'flag',
       'data-dir': '/data',
     })
-    expect(found.host.live.scripts).toEqual({
-      [at('check.sh')]: { mode: 0o600, owner: 'root' },
-      [at('missing.sh')]: null,
+    expect(discovery.host.live.scripts).toEqual({
+      [toPath('check.sh')]: { mode: 0o600, owner: 'root' },
+      [toPath('missing.sh')]: null,
     })
-    expect(found.host.live.certificates).toContainEqual(
-      expect.objectContaining({ path: at('both.pem'), names: ['api.example'] }),
+    expect(discovery.host.live.certificates).toContainEqual(
+      expect.objectContaining({ path: toPath('both.pem'), names: ['api.example'] }),
     )
-    expect(found.unexamined).toContainEqual({
+    expect(discovery.unexamined).toContainEqual({
       what: expect.stringContaining('large.conf'),
       reason: 'it is too large',
     })
-    expect(listing()).toEqual(before)
+    expect(listFiles()).toEqual(filesBefore)
   })
 
-  it('shows no secret', () => {
+  it('reveals no secret', () => {
     for (const secret of ['a-secret-token', 'c2VjcmV0', key.split('\n')[1], 'hidden']) {
-      expect(JSON.stringify(found)).not.toContain(secret)
+      expect(JSON.stringify(discovery)).not.toContain(secret)
     }
-    expect(findHostFileText(found.host, at('keys.yaml'))).toMatch(/secret: "REDACTED[0-9a-f]{16}"/)
+    expect(findHostFileText(discovery.host, toPath('keys.yaml'))).toMatch(
+      /secret: "REDACTED[0-9a-f]{16}"/,
+    )
   })
 })

@@ -16,13 +16,13 @@ it.each([
 it('drops a kubeconfig whose secrets cannot be found', () =>
   expect(hideSecrets('users:\n- user: {token: "s3cret\n')).toBeUndefined())
 
-describe('programs', () => {
-  const line = (pid: number, place: string, cgroup: string, ...argv: string[]) =>
+describe('components', () => {
+  const processLine = (pid: number, location: string, cgroup: string, ...argv: string[]) =>
     [
       'process',
       pid,
       argv[0].split(':')[0],
-      place,
+      location,
       `0::/${cgroup}`,
       '',
       '/',
@@ -30,12 +30,12 @@ describe('programs', () => {
       '',
     ].join('\t')
 
-  const unit = (name: string, pid: number) =>
+  const unitLines = (name: string, pid: number) =>
     [`Id=${name}`, 'LoadState=loaded', 'UnitFileState=enabled', `MainPID=${pid}`, ''].map(
-      (one) => `unit\t${one}`,
+      (property) => `unit\t${property}`,
     )
 
-  const programsOf = (lines: string[], manifests = []) =>
+  const findComponents = (lines: string[], manifests = []) =>
     findHostComponents(parseHostFacts(lines.join('\n')), manifests).map(({ process, runs }) => ({
       ...process,
       runs,
@@ -57,7 +57,7 @@ describe('programs', () => {
   }
 
   it('in a static pod have the paths of the host, also while they are stopped', () => {
-    const running = line(
+    const running = processLine(
       7,
       'container',
       'kubepods/x',
@@ -66,30 +66,32 @@ describe('programs', () => {
       '/usr/local/etc/haproxy/haproxy.cfg',
     )
 
-    expect(programsOf([running], [manifest])).toMatchObject([
+    expect(findComponents([running], [manifest])).toMatchObject([
       { manifest: manifest.path, configs: ['/srv/lb.cfg'], runs: true },
     ])
-    expect(programsOf([], [manifest])).toMatchObject([
+    expect(findComponents([], [manifest])).toMatchObject([
       { configs: expect.arrayContaining(['/srv/lb.cfg']), runs: false },
     ])
   })
 
   it('in the pod of an application are left out', () => {
     expect(
-      programsOf([line(7, 'container', 'kubepods/x', 'nginx: master process nginx -c /a')]),
+      findComponents([
+        processLine(7, 'container', 'kubepods/x', 'nginx: master process nginx -c /a'),
+      ]),
     ).toEqual([])
   })
 
-  it('that were started by hand do not get the service of the login', () => {
+  it('that were started by hand do not get the systemd unit of the SSH session', () => {
     const lines = [
-      line(7, 'host', 'ssh.service', 'haproxy'),
-      line(8, 'host', 'lb.service', 'nginx: master process nginx -c /a'),
+      processLine(7, 'host', 'ssh.service', 'haproxy'),
+      processLine(8, 'host', 'lb.service', 'nginx: master process nginx -c /a'),
     ]
 
-    const [haproxy, nginx] = programsOf([
+    const [haproxy, nginx] = findComponents([
       ...lines,
-      ...unit('ssh.service', 3),
-      ...unit('lb.service', 8),
+      ...unitLines('ssh.service', 3),
+      ...unitLines('lb.service', 8),
     ])
 
     expect(haproxy.unit).toBeUndefined()

@@ -14,14 +14,14 @@ const [etcd, binary] = [etcdBinary(), apiServerBinary()]
 
 describe.skipIf(!etcd || !binary)('a live cluster', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-kubeconfig-'))
-  let store: EtcdCluster
+  let etcdCluster: EtcdCluster
   let server: ApiServer
 
-  const kubeconfigOf = (user: object, cluster: object = {}) => {
+  const writeKubeconfig = (user: object, cluster: object = {}) => {
     const path = join(dir, 'config')
     const entry = {
       server: `https://127.0.0.1:${server.port}`,
-      'certificate-authority': join(store.directory, 'ca.crt'),
+      'certificate-authority': join(etcdCluster.directory, 'ca.crt'),
       ...cluster,
     }
 
@@ -39,14 +39,14 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     return path
   }
 
-  const program = (text: string) => ({
+  const credentialPlugin = (text: string) => ({
     exec: { command: 'sh', args: ['-c', text], env: [{ name: 'WHO', value: 'admin' }] },
   })
 
   beforeAll(async () => {
     writeFileSync(join(dir, 'tokens'), 'admin-token,admin,1,system:masters\nguest-token,guest,2\n')
-    store = await EtcdCluster.start(etcd, 1)
-    server = await ApiServer.start(binary, store, {
+    etcdCluster = await EtcdCluster.start(etcd, 1)
+    server = await ApiServer.start(binary, etcdCluster, {
       'authorization-mode': 'RBAC',
       'token-auth-file': join(dir, 'tokens'),
     })
@@ -80,16 +80,20 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
 
   afterAll(async () => {
     await server?.stop()
-    await store?.stop()
+    await etcdCluster?.stop()
     rmSync(dir, { recursive: true })
   })
 
   it.each([
     ['a token', { token: 'admin-token' }],
-    ['a login program', program('echo "{\\"status\\":{\\"token\\":\\"$WHO-token\\"}}"')],
-  ])('is examined with %s', async (_, user) => {
-    const { findings, unexamined } = await doctor({ paths: [], kubeconfig: kubeconfigOf(user) })
-    // The CA of the test lasts a day.
+    [
+      'a credential plugin',
+      credentialPlugin('echo "{\\"status\\":{\\"token\\":\\"$WHO-token\\"}}"'),
+    ],
+  ])('is diagnosed with %s', async (_, user) => {
+    const { findings, unexamined } = await doctor({ paths: [], kubeconfig: writeKubeconfig(user) })
+
+    // The test CA is valid for a day.
     expect(findings).toMatchObject([
       { rule: 'cluster/certificate-ends' },
       { rule: 'cluster/dns-on-one-node', host: 'a' },
@@ -127,12 +131,13 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
 
     await vi.waitFor(() => server.client.create(policy), { timeout: 60_000, interval: 200 })
     await expect
-      .poll(() => discoverKubeconfig(kubeconfigOf({ token: 'admin-token' })))
+      .poll(() => discoverKubeconfig(writeKubeconfig({ token: 'admin-token' })))
       .toMatchObject({ api: { pluginPolicies: [policy] }, unexamined: [] })
   })
 
   it('names what a login may not read', async () => {
-    const { api, unexamined } = await discoverKubeconfig(kubeconfigOf({ token: 'guest-token' }))
+    const { api, unexamined } = await discoverKubeconfig(writeKubeconfig({ token: 'guest-token' }))
+
     expect(api.nodes).toBeUndefined()
     expect(unexamined).toEqual([
       { what: expect.stringContaining('nodes'), reason: 'this login may not read that' },
@@ -141,15 +146,16 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
 
   it.each([
     ['Unauthorized', { token: 'wrong' }, {}],
-    ['ended with status 3', program('exit 3'), {}],
-    ['printed no ExecCredential', program('echo admin-token'), {}],
+    ['exited with status 3', credentialPlugin('exit 3'), {}],
+    ['printed no ExecCredential', credentialPlugin('echo admin-token'), {}],
     ['is not installed', { exec: { command: './missing' } }, {}],
     ['insecure-skip-tls-verify', { token: 'admin-token' }, { 'insecure-skip-tls-verify': true }],
     ['certificate', { token: 'admin-token' }, { 'tls-server-name': 'other.example' }],
   ])('is refused: %s', async (reason, user, cluster) => {
-    const { problem } = await discoverKubeconfig(kubeconfigOf(user, cluster)).catch(
+    const { problem } = await discoverKubeconfig(writeKubeconfig(user, cluster)).catch(
       (error) => error,
     )
+
     expect(problem).toMatchObject({
       code: 'Q8307',
       data: { reason: expect.stringContaining(reason) },
@@ -157,15 +163,15 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     expect(JSON.stringify(problem)).not.toContain('admin-token')
   })
 
-  it('shows its etcd to the credentials of an API server', async () => {
+  it('has its etcd queried with the credentials of an API server', async () => {
     const paths = Object.fromEntries(
       Object.entries({ ca: 'ca.crt', cert: 'api.crt', key: 'api.key' }).map(([kind, name]) => [
         `etcd-${kind}file`,
-        join(store.directory, name),
+        join(etcdCluster.directory, name),
       ]),
     )
 
-    const flags = { 'etcd-servers': `https://localhost:${store.members[0].clientPort}` }
+    const flags = { 'etcd-servers': `https://localhost:${etcdCluster.members[0].clientPort}` }
     const live = {
       address: '127.0.0.1',
       addresses: { lo: ['127.0.0.1/8'] },
@@ -173,13 +179,13 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     }
 
     const getMachine = () => ({ read: (path: string) => readFile(path, 'utf8') })
-    const found = await queryEtcd({
+    const discovery = await queryEtcd({
       hosts: [{ name: 'cp-1', files: [], live }],
       getMachine,
       dial: loopbackDial(),
     })
 
-    expect(found.etcd).toMatchObject([
+    expect(discovery.etcd).toMatchObject([
       { machine: 'cp-1', reachable: true, members: [{ name: 'm1' }] },
     ])
   })

@@ -8,7 +8,7 @@ describe.skipIf(noSshd())('logins', () => {
   let sshd: Sshd
   let logins: Logins
 
-  const behindItself = ({ port, identityFile, knownHostsFile } = sshd.target) => ({
+  const routeWithSelfAsJumpHost = ({ port, identityFile, knownHostsFile } = sshd.target) => ({
     address: '127.0.0.1',
     ssh: { port, identityFile, knownHostsFile, jump: `root@127.0.0.1:${port}` },
   })
@@ -29,21 +29,23 @@ describe.skipIf(noSshd())('logins', () => {
   })
 
   it('reach a host through a jump host, with the given key and host keys', async () => {
-    const machine = logins.machine(behindItself())
+    const machine = logins.machine(routeWithSelfAsJumpHost())
+
     expect((await machine.sh('id -u')).stdout).toBe('0\n')
     expect((await machine.login()).isBehindProxy).toBe(true)
-    await logins.requireJumpHost(behindItself())
+    await logins.requireJumpHost(routeWithSelfAsJumpHost())
   })
 
   it('name the unknown key of a jump host', async () => {
     await expect(
-      logins.requireJumpHost(behindItself(sshd.withUnknownHostKey())),
+      logins.requireJumpHost(routeWithSelfAsJumpHost(sshd.withUnknownHostKey())),
     ).rejects.toMatchObject({ problem: { code: 'Q3007' } })
   })
 
-  it('lend the settings of the first host to a machine that ssh_config does not know', async () => {
+  it('reuse the settings of the first host for a machine that ssh_config does not know', async () => {
     const ssh = { user: 'admin', jump: 'gate' }
     const address = '192.0.2.23'
+
     expect(await logins.listRoutes(address, ['cp-3'], { address: 'prod' }, [22])).toEqual([
       { address, ssh },
       { address, hostName: 'cp-3', ssh },

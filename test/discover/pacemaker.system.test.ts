@@ -28,45 +28,47 @@ const hosts = (): Host[] =>
     },
   }))
 
-const worldOf = (all: Host[]) => new World(all, [10, 11, 12, 13].map(ip))
+const createLogins = (clusterHosts: Host[]) => new World(clusterHosts, [10, 11, 12, 13].map(ip))
 
-const discoverOf = (world: World) =>
-  withDiscovery({ hosts: [vip] }, async (discovery) => discovery, world)
+const discover = (logins: World) =>
+  withDiscovery({ hosts: [vip] }, async (discovery) => discovery, logins)
 
-it('finds the nodes of Corosync by their own addresses, and never its key', async () => {
-  const world = worldOf(hosts())
-  const discovery = await discoverOf(world)
+it('finds the Corosync nodes by their own addresses, and never reads the Corosync key', async () => {
+  const logins = createLogins(hosts())
+  const discovery = await discover(logins)
+
   expect(discovery.hosts.map(({ live }) => live.address)).toEqual([11, 12, 13].map(ip))
   expect(discovery.unexamined.map(({ what }) => what).join()).not.toContain('balancers')
-  expect(world.scripts.join()).not.toMatch(/authkey|corosync\/\*/)
+  expect(logins.scripts.join()).not.toMatch(/authkey|corosync\/\*/)
   expect(JSON.stringify(discovery)).not.toContain('c2VjcmV0')
 })
 
-it.each<[string, (all: Host[]) => unknown, string[]]>([
+it.each<[string, (clusterHosts: Host[]) => unknown, string[]]>([
   ['nothing', () => {}, []],
   [
     'two holders',
-    (all) => all[1].addresses.push(vip),
+    (clusterHosts) => clusterHosts[1].addresses.push(vip),
     ['virtual-ip-holders: corosync-quorumtool -s'],
   ],
   [
     'a node without Pacemaker',
-    (all) => all[2].runs.pop(),
+    (clusterHosts) => clusterHosts[2].runs.pop(),
     ['not-running: systemctl enable --now corosync pacemaker'],
   ],
 ])('doctor reports %s', async (_, change, expected) => {
-  const all = hosts()
-  change(all)
+  const clusterHosts = hosts()
+  change(clusterHosts)
 
-  const { findings } = diagnoseDiscovery(await discoverOf(worldOf(all)))
-  const live = findings.filter(({ rule }) => /^(cluster|pacemaker|corosync)/.test(rule))
-  expect(live.map(({ rule, correction }) => `${rule.split('/')[1]}: ${correction.at(-1)}`)).toEqual(
-    expected,
-  )
+  const { findings } = diagnoseDiscovery(await discover(createLogins(clusterHosts)))
+  const liveFindings = findings.filter(({ rule }) => /^(cluster|pacemaker|corosync)/.test(rule))
+
+  expect(
+    liveFindings.map(({ rule, correction }) => `${rule.split('/')[1]}: ${correction.at(-1)}`),
+  ).toEqual(expected)
 })
 
-it('is observed as a load balancer of the owner, whose machines a drill does not cut off unasked', async () => {
-  const cluster = buildObservedCluster(await discoverOf(worldOf(hosts())), 'shop', [])
+it('is observed as an external load balancer, whose machines a drill does not cut off by default', async () => {
+  const cluster = buildObservedCluster(await discover(createLogins(hosts())), 'shop', [])
   expect(cluster.balancer).toBe('external')
   expect(cluster.machines.map(({ roles }) => roles)).toEqual(Array(3).fill(['control-plane']))
 

@@ -5,7 +5,7 @@ import { problemError } from '../../src/model/problem.js'
 export interface Host {
   name: string
   addresses: string[]
-  /** Command lines; each is the main process of a service with the name of its program. */
+  /** Command lines; each is the main process of a service that is named after its binary. */
   runs?: string[]
   files?: Record<string, string>
   neighbours?: Record<string, string>
@@ -14,17 +14,17 @@ export interface Host {
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
-const factsOf = ({ name, addresses, runs = [], neighbours = {} }: Host) =>
+const renderFacts = ({ name, addresses, runs = [], neighbours = {} }: Host) =>
   [
     `hostname\t${name}`,
     ...addresses.map((address) => `address\t2: eth0    inet ${address}/24 scope global eth0`),
     ...Object.entries(neighbours).map(
-      ([address, hardware]) => `neighbour\t${address} dev eth0 lladdr ${hardware} REACHABLE`,
+      ([address, macAddress]) => `neighbour\t${address} dev eth0 lladdr ${macAddress} REACHABLE`,
     ),
     ...runs.flatMap((line, i) => {
       const argv = line.split(' ')
-      const [program] = argv
-      const service = program === 'pacemakerd' ? 'pacemaker' : program
+      const [binary] = argv
+      const service = binary === 'pacemakerd' ? 'pacemaker' : binary
 
       const unit = [
         `Id=${service}.service`,
@@ -39,20 +39,20 @@ const factsOf = ({ name, addresses, runs = [], neighbours = {} }: Host) =>
       const process = [
         'process',
         i + 2,
-        program.slice(0, 15),
+        binary.slice(0, 15),
         'host',
         cgroup,
-        program,
+        binary,
         '/',
         base64(argv.join('\0')),
         '',
       ]
 
-      return [process.join('\t'), ...unit.map((one) => `unit\t${one}`)]
+      return [process.join('\t'), ...unit.map((property) => `unit\t${property}`)]
     }),
   ].join('\n')
 
-const answersOf = ({ files = {} }: Host, script: string) =>
+const renderFileResponses = ({ files = {} }: Host, script: string) =>
   (/^questions='([^']*)'/m.exec(script)?.[1] ?? '')
     .split('\n')
     .flatMap((line, i) => {
@@ -62,8 +62,8 @@ const answersOf = ({ files = {} }: Host, script: string) =>
     .join('\n')
 
 /**
- * Hosts in memory. Only `trusted` names and addresses have a known host key. Nothing connects: no
- * port is open.
+ * Logins to in-memory hosts. Only `trusted` names and addresses have a known host key. Nothing
+ * connects: no port is open.
  */
 export class World extends Logins {
   /** The addresses at which a login was tried. */
@@ -77,23 +77,25 @@ export class World extends Logins {
     super('/dev/null')
   }
 
-  override machine(way: SshRoute) {
-    const real = super.machine(way)
-    const { address, hostName = address } = way
+  override machine(route: SshRoute) {
+    const realMachine = super.machine(route)
+    const { address, hostName = address } = route
     const host = this.hosts.find(({ addresses }) => addresses.includes(address))
     const data = { address, user: 'root', port: 22, said: 'No route to host' }
 
-    const fake = new FakeMachine(address, address, (script) => {
+    const fakeMachine = new FakeMachine(address, address, (script) => {
       this.tried.add(address)
       this.scripts.push(script)
       if (!host || host.isDown) throw problemError('ssh-connection-failed', data)
       if (!this.trusted.includes(hostName)) throw problemError('host-key-unknown', data)
 
-      return { stdout: script.includes('facts.sh') ? factsOf(host) : answersOf(host, script) }
+      return {
+        stdout: script.includes('facts.sh') ? renderFacts(host) : renderFileResponses(host, script),
+      }
     })
 
-    return Object.assign(fake, {
-      argv: (extra: string[]) => real.argv(extra),
+    return Object.assign(fakeMachine, {
+      argv: (extra: string[]) => realMachine.argv(extra),
       login: async () => ({ isBehindProxy: true }),
       forward: () => Promise.reject(new Error('ECONNREFUSED')),
     })

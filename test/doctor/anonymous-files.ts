@@ -5,14 +5,18 @@ type Files = Record<string, string>
 /** A haproxy.cfg whose only possible mistake is its check. */
 export const balancer = (
   check: string[],
-  { name = 'api', more = '', servers = [1, 2, 3].map((n) => `10.0.0.${n}:6443`) } = {},
+  {
+    name = 'api',
+    more: extraSections = '',
+    servers = [1, 2, 3].map((n) => `10.0.0.${n}:6443`),
+  } = {},
 ): string =>
   [
     'defaults\n  mode tcp\n  option redispatch\n  timeout connect 1s\n  timeout client 1h\n  timeout server 1h',
     `listen ${name}\n  bind :8443\n  default-server on-marked-down shutdown-sessions`,
     ...check.map((line) => `  ${line}`),
     ...servers.map((server, i) => `  server s${i} ${server} check`),
-    more,
+    extraSections,
   ].join('\n')
 
 export const tls = 'default-server check-ssl verify none'

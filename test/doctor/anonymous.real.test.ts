@@ -24,30 +24,30 @@ const configuration = authentication(true, '/livez')
 describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
   ['--anonymous-auth=false', closed],
   ['an AuthenticationConfiguration without /readyz', { 'authentication.yaml': configuration }],
-])('the real haproxy before an API server with %s', (_, others) => {
-  let store: EtcdCluster
+])('the real haproxy in front of an API server with %s', (_, otherFiles) => {
+  let etcdCluster: EtcdCluster
   let server: ApiServer
   let count = 0
 
   const save = (content: string): string => {
-    const path = join(store.directory, `file-${count++}`)
+    const path = join(etcdCluster.directory, `file-${count++}`)
     writeFileSync(path, content)
     return path
   }
 
-  const certificateOf = async (ca: TestCa): Promise<string> => {
+  const issueCertificate = async (ca: TestCa): Promise<string> => {
     const { cert, key } = await ca.leaf('health check')
     return save(`${cert}\n${key}\n`)
   }
 
   beforeAll(async () => {
-    store = await EtcdCluster.start(binaries.etcd ?? '', 1)
+    etcdCluster = await EtcdCluster.start(binaries.etcd ?? '', 1)
     const flags =
-      others === closed
+      otherFiles === closed
         ? { 'anonymous-auth': 'false' }
         : { 'authentication-config': save(configuration) }
 
-    server = await ApiServer.start(binaries.apiServer ?? '', store, {
+    server = await ApiServer.start(binaries.apiServer ?? '', etcdCluster, {
       'authorization-mode': 'RBAC',
       ...flags,
     })
@@ -55,28 +55,28 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
 
   afterAll(async () => {
     await server?.stop()
-    await store?.stop()
+    await etcdCluster?.stop()
   })
 
   /**
-   * Runs a file with all servers at the real one. The result polls their states with the status of
-   * the last check, such as `UP 200`.
+   * Starts haproxy with every backend server pointing at the real API server. The returned function
+   * polls the server states and the status of their last check, such as `UP 200`.
    */
-  const run = async (text: string, certificate = '') => {
-    const socket = join(store.directory, `socket-${count++}`)
-    const local = (certificate ? withCertificate(text, certificate) : text)
+  const startHaproxy = async (text: string, certificate = '') => {
+    const socket = join(etcdCluster.directory, `socket-${count++}`)
+    const localConfig = (certificate ? withCertificate(text, certificate) : text)
       .replace(/10\.0\.0\.\d:6443/g, `127.0.0.1:${server.port}`)
       .replace(':8443', `127.0.0.1:${await freePort()}`)
 
     const haproxy = spawn(
       '/usr/sbin/haproxy',
-      ['-f', save(`global\n  stats socket ${socket}\n${local}`)],
+      ['-f', save(`global\n  stats socket ${socket}\n${localConfig}`)],
       { stdio: 'inherit' },
     )
 
     onTestFinished(() => endChild(haproxy))
 
-    const states = async (): Promise<string[]> => {
+    const readStates = async (): Promise<string[]> => {
       const [names, ...rows] = (await readAll(connect(socket).end('show stat -1 4 -1\n')))
         .trim()
         .split('\n')
@@ -91,41 +91,49 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
       ]
     }
 
-    return () => expect.poll(states, { timeout: 40_000 })
+    return () => expect.poll(readStates, { timeout: 40_000 })
   }
 
-  const followed = (check: string[]): string =>
+  const applyCorrection = (check: string[]): string =>
     corrected(
       balancer(check),
-      findingsAmong({ 'haproxy.cfg': balancer(check), ...others })[0].correction,
+      findingsAmong({ 'haproxy.cfg': balancer(check), ...otherFiles })[0].correction,
     )
 
   it('marks all servers as down with an anonymous check, as doctor says', async () => {
     const text = balancer(asks('/readyz'))
-    expect(findingsAmong({ 'haproxy.cfg': text, ...others })).toMatchObject([
+    expect(findingsAmong({ 'haproxy.cfg': text, ...otherFiles })).toMatchObject([
       { rule: 'haproxy/check-fails', severity: 'error' },
     ])
 
-    await (await run(text))().toEqual(['DOWN 401'])
+    await (await startHaproxy(text))().toEqual(['DOWN 401'])
   })
 
   it.each([[['option tcp-check']], [asks('/readyz')], [asks('/livez')]])(
     'keeps them up after the correction of %j',
     async (check) => {
-      await (await run(followed(check), await certificateOf(store.authority)))().toEqual(['UP 200'])
+      await (
+        await startHaproxy(applyCorrection(check), await issueCertificate(etcdCluster.authority))
+      )().toEqual(['UP 200'])
     },
   )
 
   it('keeps them up without a certificate, and with one that is not valid', async () => {
-    for (const certificate of ['', await certificateOf(await TestCa.make())]) {
-      await (await run(followed([]), certificate))().toEqual(['UP 401'])
+    for (const certificate of ['', await issueCertificate(await TestCa.make())]) {
+      await (await startHaproxy(applyCorrection([]), certificate))().toEqual(['UP 401'])
     }
   })
 
   it('notices the loss of etcd after the correction', async () => {
-    const states = await run(followed([]), await certificateOf(store.authority))
-    await states().toEqual(['UP 200'])
-    await store.kill(0)
-    await states().toSatisfy((all: string[]) => all.every((state) => state.startsWith('DOWN')))
+    const expectStates = await startHaproxy(
+      applyCorrection([]),
+      await issueCertificate(etcdCluster.authority),
+    )
+    await expectStates().toEqual(['UP 200'])
+
+    await etcdCluster.kill(0)
+    await expectStates().toSatisfy((serverStates: string[]) =>
+      serverStates.every((state) => state.startsWith('DOWN')),
+    )
   })
 })

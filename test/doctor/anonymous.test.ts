@@ -14,25 +14,25 @@ import {
 } from './anonymous-files.js'
 import { keepalivedConf, requestScript } from './keepalived-files.js'
 
-const brief = (files) => findingsAmong(files).map(({ severity, rule }) => `${severity} ${rule}`)
-const fixOf = (files) => findingsAmong(files)[0].correction
+const summarize = (files) => findingsAmong(files).map(({ severity, rule }) => `${severity} ${rule}`)
+const getFirstCorrection = (files) => findingsAmong(files)[0].correction
 
-const beside = (port: number, address = '10.0.0.1') => ({
+const withOtherListener = (port: number, address = '10.0.0.1') => ({
   more: `listen other\n  bind :${port}\n  server s ${address}:${port}\n`,
 })
 
-const configured = (...given: Parameters<typeof authentication>) => ({
+const withAuthenticationConfig = (...args: Parameters<typeof authentication>) => ({
   'kube-apiserver.yaml': manifest('--authentication-config=/etc/kubernetes/authentication.yaml'),
-  'authentication.yaml': authentication(...given),
+  'authentication.yaml': authentication(...args),
 })
 
 describe.each([
   ['k3s', { name: 'k3s-servers' }, {}, 'warning'],
   ['Talos', { servers: [1, 2, 3].map((n) => `talos-${n}.example:6443`) }, {}, 'warning'],
-  ['Talos', beside(50_000), {}, 'warning'],
-  ['RKE2', beside(9345), {}, 'warning'],
-  ['k0s', beside(8132), {}, 'warning'],
-  ['k0s', beside(9443), {}, 'warning'],
+  ['Talos', withOtherListener(50_000), {}, 'warning'],
+  ['RKE2', withOtherListener(9345), {}, 'warning'],
+  ['k0s', withOtherListener(8132), {}, 'warning'],
+  ['k0s', withOtherListener(9443), {}, 'warning'],
   ['--anonymous-auth=false', {}, closed, 'error'],
   [
     '--anonymous-auth=false',
@@ -46,15 +46,15 @@ describe.each([
     { 'kube-apiserver.yaml': manifest('--authorization-mode=AlwaysAllow') },
     'error',
   ],
-  ['AuthenticationConfiguration', {}, configured(false), 'error'],
-  ['AuthenticationConfiguration', {}, configured(true, '/livez'), 'error'],
+  ['AuthenticationConfiguration', {}, withAuthenticationConfig(false), 'error'],
+  ['AuthenticationConfiguration', {}, withAuthenticationConfig(true, '/livez'), 'error'],
 ])(
   'haproxy in front of API servers that refuse anonymous requests: %s (%#)',
-  (reason, options, others, severity) => {
-    const files = (check: string[]) => ({ 'haproxy.cfg': balancer(check, options), ...others })
+  (reason, options, otherFiles, severity) => {
+    const files = (check: string[]) => ({ 'haproxy.cfg': balancer(check, options), ...otherFiles })
 
-    it('is warned of a check that does not ask, which still predicts an outage', () => {
-      expect(brief(files([]))).toEqual(['warning haproxy/no-readiness'])
+    it('is warned of a check that sends no request, which still predicts an outage', () => {
+      expect(summarize(files([]))).toEqual(['warning haproxy/no-readiness'])
       expect(findingsAmong(files([]))[0].outages).toContainEqual({
         fault: 'apiserver-freeze',
         span: 'until repaired',
@@ -62,7 +62,7 @@ describe.each([
     })
 
     it('is told that an anonymous check fails', () =>
-      expect(brief(files(asks('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
+      expect(summarize(files(asks('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
 
     it.each([
       [[]],
@@ -71,15 +71,20 @@ describe.each([
       [['option httpchk']],
       [[...asks('/readyz'), 'option tcp-check']],
     ])('gets a certificate in the correction of %j', (check) => {
-      const correction = fixOf(files(check))
+      const correction = getFirstCorrection(files(check))
       expect(correction[0]).toContain(reason)
       expect(correction[1]).toContain('add `crt /etc/haproxy/readyz.pem`')
 
-      const after = corrected(balancer(check, options), correction)
-      expect(after).toContain('http-check expect rstatus 200|401')
-      expect(brief({ ...others, 'haproxy.cfg': after })).toEqual(['warning haproxy/no-readiness'])
+      const correctedConfig = corrected(balancer(check, options), correction)
+      expect(correctedConfig).toContain('http-check expect rstatus 200|401')
+      expect(summarize({ ...otherFiles, 'haproxy.cfg': correctedConfig })).toEqual([
+        'warning haproxy/no-readiness',
+      ])
       expect(
-        brief({ ...others, 'haproxy.cfg': withCertificate(after, '/etc/haproxy/readyz.pem') }),
+        summarize({
+          ...otherFiles,
+          'haproxy.cfg': withCertificate(correctedConfig, '/etc/haproxy/readyz.pem'),
+        }),
       ).toEqual([])
     })
   },
@@ -92,16 +97,16 @@ describe('haproxy', () => {
     [['option httpchk']],
     [[...asks('/readyz'), 'option tcp-check']],
   ])('begins the correction of %j with a test, if nothing is known', (check) =>
-    expect(fixOf({ 'haproxy.cfg': balancer(check) })[0]).toMatch(
+    expect(getFirstCorrection({ 'haproxy.cfg': balancer(check) })[0]).toMatch(
       /^# First confirm that `curl -k .*401.*stop the API/,
     ),
   )
 
   it.each([
-    [{ name: 'k3s' }, configured(true, '/readyz')],
+    [{ name: 'k3s' }, withAuthenticationConfig(true, '/readyz')],
     [{ name: 'k3s' }, { 'authentication.yaml': authentication(true) }],
-    [beside(9443), { 'kube-apiserver.yaml': manifest() }],
-    [beside(50_000, '10.0.0.99'), {}],
+    [withOtherListener(9443), { 'kube-apiserver.yaml': manifest() }],
+    [withOtherListener(50_000, '10.0.0.99'), {}],
     [{}, { 'kube-apiserver.yaml': manifest(), 'unused.yaml': authentication(false) }],
     [
       {},
@@ -110,18 +115,20 @@ describe('haproxy', () => {
         'b.yaml': manifest('--anonymous-auth=false', '--advertise-address=10.9.0.1'),
       },
     ],
-  ])('may check anonymously if the path is open (%#)', (options, others) => {
-    expect(brief({ 'haproxy.cfg': balancer(asks('/readyz?verbose'), options), ...others })).toEqual(
-      [],
-    )
-    expect(brief({ 'haproxy.cfg': balancer([], options), ...others })).toEqual([
+  ])('may check anonymously if the path is open (%#)', (options, otherFiles) => {
+    expect(
+      summarize({ 'haproxy.cfg': balancer(asks('/readyz?verbose'), options), ...otherFiles }),
+    ).toEqual([])
+    expect(summarize({ 'haproxy.cfg': balancer([], options), ...otherFiles })).toEqual([
       'error haproxy/no-readiness',
     ])
   })
 
   it('takes a check that expects 401 as a sign of a refusal', () =>
     expect(
-      fixOf({ 'haproxy.cfg': balancer([...asks('/readyz'), 'http-check expect status 401']) }),
+      getFirstCorrection({
+        'haproxy.cfg': balancer([...asks('/readyz'), 'http-check expect status 401']),
+      }),
     ).toContain('http-check expect rstatus 200|401'))
 
   it('keeps the token of a check', () => {
@@ -129,11 +136,11 @@ describe('haproxy', () => {
       'option httpchk',
       'http-check send meth GET uri /readyz hdr Authorization "Bearer hunter2hunter2"',
     ])
-    const correction = fixOf({ 'haproxy.cfg': text, ...closed })
+    const correction = getFirstCorrection({ 'haproxy.cfg': text, ...closed })
 
     expect(correction.join()).not.toContain('hunter2')
     expect(corrected(text, correction)).toContain('hunter2')
-    expect(brief({ 'haproxy.cfg': corrected(text, correction), ...closed })).toEqual([])
+    expect(summarize({ 'haproxy.cfg': corrected(text, correction), ...closed })).toEqual([])
   })
 
   it('gets no certificate that the requests of clients would use too', () => {
@@ -144,7 +151,7 @@ describe('haproxy', () => {
     expect(correction.join()).not.toContain('readyz.pem')
   })
 
-  const mirror = {
+  const mirrorPod = {
     metadata: {
       name: 'a',
       labels: { component: 'kube-apiserver' },
@@ -154,7 +161,7 @@ describe('haproxy', () => {
   }
 
   it.each([
-    [{ pods: [mirror] }, 'error'],
+    [{ pods: [mirrorPod] }, 'error'],
     [{ version: 'v1.34.3+k3s1' }, 'warning'],
     [
       {
@@ -193,16 +200,18 @@ describe('keepalived', () => {
       { 'keepalived.conf': tcp, ...closed },
       { 'keepalived.conf': tcp + tcp.replaceAll('6443', '9345') },
     ]) {
-      expect(brief(files)).toEqual(['warning keepalived/no-readiness'])
-      expect(fixOf(files)).toContain('    status_code 200 401')
+      expect(summarize(files)).toEqual(['warning keepalived/no-readiness'])
+      expect(getFirstCorrection(files)).toContain('    status_code 200 401')
     }
 
-    expect(fixOf({ 'keepalived.conf': tcp })[0]).toMatch(/^# First confirm that `curl -k/)
+    expect(getFirstCorrection({ 'keepalived.conf': tcp })[0]).toMatch(
+      /^# First confirm that `curl -k/,
+    )
   })
 
   it('makes a slow check of a real server faster without changing what it expects', () => {
     const slow = virtualServer('SSL_GET {\nurl {\npath /readyz\nstatus_code 401\n}\n}', 30)
-    expect(fixOf({ 'keepalived.conf': slow }).join()).not.toMatch(/readyz|status_code/)
+    expect(getFirstCorrection({ 'keepalived.conf': slow }).join()).not.toMatch(/readyz|status_code/)
   })
 
   describe.each([
@@ -221,20 +230,23 @@ describe('keepalived', () => {
       (script) => keepalivedConf({ script: [script, 'interval 3', 'fall 10', 'weight -2'] }),
     ],
   ])('the correction of %s, after which a check releases the address,', (id, conf) => {
-    const fix = (script: string, others = {}) =>
-      findingsAmong({ 'keepalived.conf': conf(script), ...others }).find(
+    const getCorrection = (script: string, otherFiles = {}) =>
+      findingsAmong({ 'keepalived.conf': conf(script), ...otherFiles }).find(
         ({ rule }) => rule === `keepalived/${id}`,
       ).correction
 
-    const strict = requestScript.replace('-sk', '-sfk')
+    const strictScript = requestScript.replace('-sk', '-sfk')
 
     it('first replaces a script that gets 401', () => {
-      const inFile = {
+      const filesWithScript = {
         'check.sh': '#!/bin/sh\ncurl -sk \\\n  https://localhost:6443/healthz | grep -q ok\n',
         ...closed,
       }
 
-      for (const correction of [fix(strict, closed), fix('script check.sh', inFile)]) {
+      for (const correction of [
+        getCorrection(strictScript, closed),
+        getCorrection('script check.sh', filesWithScript),
+      ]) {
         expect(correction.join('\n')).toMatch(
           /^# First .*--anonymous-auth=false.*Replace line \d+:\nscript "\S+curl -sk /s,
         )
@@ -242,14 +254,17 @@ describe('keepalived', () => {
     })
 
     it('first asks for a test of a script that may get 401', () => {
-      for (const script of [strict, 'script /usr/local/bin/unknown']) {
-        expect(fix(script)[0]).toMatch(/^# First confirm that `timeout 1 \/usr/)
+      for (const script of [strictScript, 'script /usr/local/bin/unknown']) {
+        expect(getCorrection(script)[0]).toMatch(/^# First confirm that `timeout 1 \/usr/)
       }
     })
 
     it('keeps a script that accepts any status or has credentials', () => {
-      for (const script of [requestScript, strict.replace('-o', '--cert /etc/check.pem -o')]) {
-        expect(fix(script, closed).join()).not.toContain('script "')
+      for (const script of [
+        requestScript,
+        strictScript.replace('-o', '--cert /etc/check.pem -o'),
+      ]) {
+        expect(getCorrection(script, closed).join()).not.toContain('script "')
       }
     })
   })

@@ -9,11 +9,11 @@ import { cli } from '../cli/terminal.js'
 import { asJson, directories, doctor } from './folders.js'
 import { sample } from './samples.js'
 
-const directoryWith = directories()
+const createDirectory = directories()
 
-const sound = sample('etcd/etcd.service').text
+const healthyUnit = sample('etcd/etcd.service').text
 
-const two = sample(
+const twoMemberUnit = sample(
   'etcd/etcd.service',
   ',e3=https://10.0.0.3:2380',
   '',
@@ -22,10 +22,10 @@ const two = sample(
 ).text
 
 describe('quorate doctor', () => {
-  it('shows place, line, consequence and correction, errors first', async () => {
+  it('shows location, line, consequence and correction, errors first', async () => {
     const { status, out } = await doctor(
-      directoryWith({
-        'etcd.service': two.replace('Restart=on-failure', ''),
+      createDirectory({
+        'etcd.service': twoMemberUnit.replace('Restart=on-failure', ''),
         'notes.txt': 'hello',
       }),
       '.',
@@ -62,13 +62,14 @@ describe('quorate doctor', () => {
 
   it('exits with 0 for warnings', async () => {
     expect(
-      (await doctor(directoryWith({ a: sound.replace('Restart=on-failure', '') }), 'a')).status,
+      (await doctor(createDirectory({ a: healthyUnit.replace('Restart=on-failure', '') }), 'a'))
+        .status,
     ).toBe(0)
   })
 
   it('prints JSON with host, position and outages', async () => {
     const { findings } = await asJson(
-      directoryWith({ 'e1/etc/systemd/system/etcd.service': two }),
+      createDirectory({ 'e1/etc/systemd/system/etcd.service': twoMemberUnit }),
       '.',
     )
 
@@ -91,15 +92,15 @@ describe('quorate doctor', () => {
     [[''], 'Q8001'],
     [['notes'], 'Q8003'],
     [['notes', '--ignore', 'etcd/qourum'], 'did you mean etcd/quorum'],
-  ])('refuses %j', async (words, text) => {
-    const { status, err } = await doctor(directoryWith({ notes: 'hello' }), ...words)
+  ])('refuses %j', async (args, text) => {
+    const { status, err } = await doctor(createDirectory({ notes: 'hello' }), ...args)
     expect([status, err]).toEqual([2, expect.stringContaining(text)])
   })
 
   it('silences by flag and by comment, and still counts the finding', async () => {
-    const directory = directoryWith({
-      'a/etcd.service': two,
-      'b/etcd.service': `# quorate-doctor: ignore etcd/quorum, etcd/typo for a test\n${two.replaceAll('10.0.0.', '10.0.1.')}`,
+    const directory = createDirectory({
+      'a/etcd.service': twoMemberUnit,
+      'b/etcd.service': `# quorate-doctor: ignore etcd/quorum, etcd/typo for a test\n${twoMemberUnit.replaceAll('10.0.0.', '10.0.1.')}`,
     })
 
     for (const pattern of [
@@ -117,13 +118,16 @@ describe('quorate doctor', () => {
     const { findings, unexamined } = await asJson(directory, '.', '--ignore', 'etcd/quorum@b')
     expect(findings.map(({ host }) => host)).toEqual(['a'])
     expect(unexamined).toEqual([
-      { what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is no rule' },
+      { what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is not a rule' },
     ])
   })
 
   it('escapes the control characters of files and of their names', async () => {
     const { out } = await doctor(
-      directoryWith({ 'a\x1b[2J': sound.replace('=new', '=\x1b]0;x\x07\u202e'), 'b\n': '' }),
+      createDirectory({
+        'a\x1b[2J': healthyUnit.replace('=new', '=\x1b]0;x\x07\u202e'),
+        'b\n': '',
+      }),
       '.',
     )
 
@@ -132,8 +136,8 @@ describe('quorate doctor', () => {
   })
 
   it('prints no password, in no format', async () => {
-    const directory = directoryWith({
-      a: two
+    const directory = createDirectory({
+      a: twoMemberUnit
         .replace('e2=https://', 'e2=https://root:letmein@')
         .replace('=new', '=old --discovery-password hunter2'),
     })
@@ -145,24 +149,24 @@ describe('quorate doctor', () => {
     }
   })
 
-  it('names what it leaves out, and examines the rest', async () => {
-    const directory = directoryWith({
-      'etcd.service': sound,
-      'etcd.service.bak': two,
+  it('names what it skips, and inspects the rest', async () => {
+    const directory = createDirectory({
+      'etcd.service': healthyUnit,
+      'etcd.service.bak': twoMemberUnit,
       binary: Buffer.from([1, 0, 2]),
-      windows: Buffer.from(`\uFEFF${two}`, 'utf16le'),
+      windows: Buffer.from(`\uFEFF${twoMemberUnit}`, 'utf16le'),
       large: 'a\n'.repeat(limits.fileBytes),
       wide: 'a'.repeat(limits.lineCharacters + 1),
       nested: `kind: KubeletConfiguration\na: ${'[\n'.repeat(100_000)}`,
       aliases: `kind: KubeletConfiguration\na: &a b\nc:\n${'- *a\n'.repeat(limits.aliases + 1)}`,
-      mac: two.replaceAll('\n', '\r'),
+      mac: twoMemberUnit.replaceAll('\n', '\r'),
       template: 'listen-client-urls: {{ range .urls }}',
-      [`${'d/'.repeat(limits.directoryDepth + 1)}etcd.service`]: two,
+      [`${'d/'.repeat(limits.directoryDepth + 1)}etcd.service`]: twoMemberUnit,
     })
 
     symlinkSync('loop', join(directory, 'loop'))
     symlinkSync('.', join(directory, 'again'))
-    symlinkSync(join(directoryWith({ two }), 'two'), join(directory, 'outside'))
+    symlinkSync(join(createDirectory({ two: twoMemberUnit }), 'two'), join(directory, 'outside'))
 
     const { findings, examined, unexamined } = await asJson(directory, '.')
     expect([findings, examined.length]).toEqual([[], 1])
@@ -172,26 +176,26 @@ describe('quorate doctor', () => {
       [
         "again: it is a link to what is read under its own name",
         "aliases: it has more than 100 aliases",
-        "d: it is more than 32 folders deep",
+        "d: it is more than 32 directories deep",
         "etcd.service.bak: it is a sample or a backup of the file beside it",
         "large: it is larger than 1 MiB",
         "loop: it cannot be read: too many symbolic links encountered",
         "mac: its lines end with CR alone; save it with LF",
         "nested: it is nested more than 32 levels deep",
         "outside: it is a link that leads out of the given paths",
-        "template: it is a template; examine the file that is made from it",
+        "template: it is a template; run doctor on the rendered file",
         "wide: it has a line of more than 65536 characters",
         "windows: it is in UTF-16; save it as UTF-8",
       ]
     `)
   })
 
-  it('refuses too much before it reads', async () => {
+  it('refuses too much input before reading it', async () => {
     const names = Array.from(
       { length: limits.totalBytes / limits.fileBytes + 1 },
       (_, i) => `f${i}`,
     )
-    const directory = directoryWith(Object.fromEntries(names.map((name) => [name, ''])))
+    const directory = createDirectory(Object.fromEntries(names.map((name) => [name, ''])))
 
     for (const name of names) truncateSync(join(directory, name), limits.fileBytes)
     expect(await doctor(directory, '.')).toMatchObject({
@@ -228,17 +232,17 @@ describe('a secret', () => {
     'Environment="ETCD_ROOT_PASSWORD=s3cr3t"',
     'kubeadm join a:6443 --token s3cr3t.0123456789abcdef --certificate-key s3cr3t',
   ])('is hidden in %s, and in a sentence about it', (line) => {
-    const hide = createRedaction([line])
-    expect(hide.line(line)).not.toContain('s3cr3t')
-    expect(hide.sentence(`The line "${line}" is wrong.`)).not.toContain('s3cr3t')
+    const redaction = createRedaction([line])
+    expect(redaction.line(line)).not.toContain('s3cr3t')
+    expect(redaction.sentence(`The line "${line}" is wrong.`)).not.toContain('s3cr3t')
   })
 
   it('that is an ordinary word is not revealed by a gap in other text', () => {
-    const hide = createRedaction(['auth_pass keepalived'])
-    expect(hide.sentence('keepalived ignores auth_pass here.')).toBe(
+    const redaction = createRedaction(['auth_pass keepalived'])
+    expect(redaction.sentence('keepalived ignores auth_pass here.')).toBe(
       'keepalived ignores auth_pass here.',
     )
-    expect(hide.line('proxy_pass api; --initial-cluster-token=shop')).toBe(
+    expect(redaction.line('proxy_pass api; --initial-cluster-token=shop')).toBe(
       'proxy_pass api; --initial-cluster-token=shop',
     )
   })

@@ -11,63 +11,63 @@ import { diagnose } from './samples.js'
 const binary = etcdBinary()
 type Flags = Record<string, string | undefined>
 
-const started: { child: ChildProcess; folder: string }[] = []
+const processes: { child: ChildProcess; directory: string }[] = []
 
 afterEach(async () => {
-  for (const { child, folder } of started.splice(0)) {
+  for (const { child, directory } of processes.splice(0)) {
     await endChild(child)
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
 })
 
-const wordsOf = (flags: Flags): string[] =>
+const toArgs = (flags: Flags): string[] =>
   Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : `--${name}=${value}`,
   )
 
-const findingsFor = (words: string[], environment = '') =>
+const listFindings = (args: string[], environment = '') =>
   diagnose([
     {
       path: 'etcd.service',
-      text: `[Service]\nEnvironment=${environment}\nExecStart=/bin/etcd ${words.join(' ')}\nRestart=always\n`,
+      text: `[Service]\nEnvironment=${environment}\nExecStart=/bin/etcd ${args.join(' ')}\nRestart=always\n`,
     },
   ]).findings
 
-const start = (words: string[], env = {}) => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-doctor-etcd-'))
-  const child = spawn(binary, [`--data-dir=${folder}`, ...words], {
+const start = (args: string[], env = {}) => {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-doctor-etcd-'))
+  const child = spawn(binary, [`--data-dir=${directory}`, ...args], {
     stdio: ['ignore', 'ignore', 'pipe'],
     env,
   })
 
-  started.push({ child, folder })
+  processes.push({ child, directory })
   let log = ''
   child.stderr.on('data', (chunk) => {
     log += chunk
   })
 
-  return { child, ended: once(child, 'close').then(([status]) => ({ status, log })) }
+  return { child, exited: once(child, 'close').then(([status]) => ({ status, log })) }
 }
 
 /** Each member has an address of its own on loopback. */
-const cluster = async (count: number): Promise<Flags[]> => {
-  const client = await freePort()
-  let peer = client
-  while (peer === client) peer = await freePort()
+const buildMemberFlags = async (count: number): Promise<Flags[]> => {
+  const clientPort = await freePort()
+  let peerPort = clientPort
+  while (peerPort === clientPort) peerPort = await freePort()
 
   const numbers = Array.from({ length: count }, (_, i) => i + 1)
   const url = (n: number, port: number) => `http://127.0.32.${n}:${port}`
   return numbers.map((n) => ({
     name: `e${n}`,
-    'listen-client-urls': url(n, client),
-    'advertise-client-urls': url(n, client),
-    'listen-peer-urls': url(n, peer),
-    'initial-advertise-peer-urls': url(n, peer),
-    'initial-cluster': numbers.map((number) => `e${number}=${url(number, peer)}`).join(),
+    'listen-client-urls': url(n, clientPort),
+    'advertise-client-urls': url(n, clientPort),
+    'listen-peer-urls': url(n, peerPort),
+    'initial-advertise-peer-urls': url(n, peerPort),
+    'initial-cluster': numbers.map((number) => `e${number}=${url(number, peerPort)}`).join(),
   }))
 }
 
-const writes = (member: Flags): Promise<boolean> =>
+const canWrite = (member: Flags): Promise<boolean> =>
   fetch(`${member['advertise-client-urls']}/v3/kv/put`, {
     method: 'POST',
     body: '{"key":"YQ==","value":"YQ=="}',
@@ -77,11 +77,11 @@ const writes = (member: Flags): Promise<boolean> =>
     () => false,
   )
 
-const untilItWrites = (member: Flags) =>
-  expect.poll(() => writes(member), { timeout: 120_000, interval: 100 }).toBe(true)
+const waitUntilWritable = (member: Flags) =>
+  expect.poll(() => canWrite(member), { timeout: 120_000, interval: 100 }).toBe(true)
 
 describe.skipIf(!binary)('the real etcd', () => {
-  const mistakes: [string, (sound: Flags) => Flags, RegExp, string[]?][] = [
+  const mistakes: [string, (validFlags: Flags) => Flags, RegExp, string[]?][] = [
     ['the state exist', () => ({ 'initial-cluster-state': 'exist' }), /invalid value "exist"/],
     ['a leading zero', () => ({ 'listen-client-urls': 'http://127.0.0.01:2379' }), /expected IP/],
     [
@@ -113,12 +113,14 @@ describe.skipIf(!binary)('the real etcd', () => {
     ],
     [
       'https without a certificate',
-      (sound) => ({ 'listen-client-urls': sound['listen-client-urls'].replace('http', 'https') }),
+      (validFlags) => ({
+        'listen-client-urls': validFlags['listen-client-urls'].replace('http', 'https'),
+      }),
       /TLS key/,
     ],
     [
       'one port twice',
-      (sound) => ({ 'listen-client-urls': sound['listen-peer-urls'] }),
+      (validFlags) => ({ 'listen-client-urls': validFlags['listen-peer-urls'] }),
       /already in use/,
     ],
     ['a unit', () => ({ 'heartbeat-interval': '100ms' }), /invalid value/],
@@ -129,75 +131,79 @@ describe.skipIf(!binary)('the real etcd', () => {
     ['a long dash', () => ({}), /not a valid flag/, ['–pre-vote']],
     [
       'a member without a name',
-      (sound) => ({ 'initial-cluster': sound['initial-cluster'].replace('e3=', '') }),
+      (validFlags) => ({ 'initial-cluster': validFlags['initial-cluster'].replace('e3=', '') }),
       /URL scheme/,
     ],
     ['an unknown name', () => ({ name: 'other' }), /couldn't find local name/],
     [
       'one URL twice',
-      (sound) => ({ 'initial-cluster': sound['initial-cluster'].replace('32.3', '32.2') }),
+      (validFlags) => ({
+        'initial-cluster': validFlags['initial-cluster'].replace('32.3', '32.2'),
+      }),
       /duplicate url/,
     ],
   ]
 
-  it.each(mistakes)('exits with %s, as doctor says', async (_, change, reason, more = []) => {
-    const [sound] = await cluster(3)
-    const words = [...wordsOf({ ...sound, ...change(sound) }), ...more]
-    expect(findingsFor(words)[0]?.harm).toBe('cannot-start')
+  it.each(mistakes)('exits with %s, as doctor says', async (_, change, reason, extraArgs = []) => {
+    const [validFlags] = await buildMemberFlags(3)
+    const args = [...toArgs({ ...validFlags, ...change(validFlags) }), ...extraArgs]
+    expect(listFindings(args)[0]?.harm).toBe('cannot-start')
 
-    const { status, log } = await start(words).ended
+    const { status, log } = await start(args).exited
     expect([status > 0, log]).toEqual([true, expect.stringMatching(reason)])
   })
 
   it('exits if a flag and a variable set the same thing', async () => {
-    const words = wordsOf((await cluster(3))[0])
-    expect(findingsFor(words, 'ETCD_NAME=e1').map(({ rule }) => rule)).toEqual(['etcd/set-twice'])
-    expect((await start(words, { ETCD_NAME: 'e1' }).ended).log).toContain(
+    const args = toArgs((await buildMemberFlags(3))[0])
+    expect(listFindings(args, 'ETCD_NAME=e1').map(({ rule }) => rule)).toEqual(['etcd/set-twice'])
+    expect((await start(args, { ETCD_NAME: 'e1' }).exited).log).toContain(
       'conflicting environment variable',
     )
   })
 
   it("exits with another member's address, and joins with the corrected line", async () => {
-    const [first, second] = await cluster(3)
-    const wrong = wordsOf({
+    const [first, second] = await buildMemberFlags(3)
+    const wrongArgs = toArgs({
       ...first,
       'initial-advertise-peer-urls': first['listen-peer-urls'].replace('32.1', '32.9'),
     })
-    const [finding] = findingsFor(wrong)
+    const [finding] = listFindings(wrongArgs)
 
     expect(finding).toMatchObject({ rule: 'etcd/peer-mismatch', harm: 'cannot-start' })
-    expect((await start(wrong).ended).log).toContain('missing from --initial-advertise-peer-urls')
+    expect((await start(wrongArgs).exited).log).toContain(
+      'missing from --initial-advertise-peer-urls',
+    )
 
-    const corrected = finding.correction.at(-1).split(' ').slice(1)
-    expect(findingsFor(corrected)).toEqual([])
+    const correctedArgs = finding.correction.at(-1).split(' ').slice(1)
+    expect(listFindings(correctedArgs)).toEqual([])
 
-    for (const words of [corrected, wordsOf(second)]) start(words)
-    await untilItWrites(first)
+    for (const args of [correctedArgs, toArgs(second)]) start(args)
+    await waitUntilWritable(first)
   })
 
   it('of two members stops until the lost one is back', async () => {
-    const members = await cluster(2)
-    expect(findingsFor(wordsOf(members[0]))).toMatchObject([
+    const members = await buildMemberFlags(2)
+    expect(listFindings(toArgs(members[0]))).toMatchObject([
       { rule: 'etcd/quorum', outages: [{ span: 'until repaired' }, {}] },
     ])
 
-    const [, { child }] = members.map((member) => start(wordsOf(member)))
-    await untilItWrites(members[0])
+    const [, { child }] = members.map((member) => start(toArgs(member)))
+    await waitUntilWritable(members[0])
     child.kill('SIGSTOP')
     // Together longer than any election.
-    expect([await writes(members[0]), await writes(members[0])].at(-1)).toBe(false)
+    expect([await canWrite(members[0]), await canWrite(members[0])].at(-1)).toBe(false)
 
     child.kill('SIGCONT')
-    await untilItWrites(members[0])
+    await waitUntilWritable(members[0])
   })
 
-  it('of three members goes on without one', async () => {
-    const members = await cluster(3)
-    expect(findingsFor(wordsOf(members[0]))).toEqual([])
+  it('of three members continues without one', async () => {
+    const members = await buildMemberFlags(3)
+    expect(listFindings(toArgs(members[0]))).toEqual([])
 
-    const [, { child }] = members.map((member) => start(wordsOf(member)))
-    for (const member of members) await untilItWrites(member)
+    const [, { child }] = members.map((member) => start(toArgs(member)))
+    for (const member of members) await waitUntilWritable(member)
     await endChild(child)
-    await untilItWrites(members[0])
+    await waitUntilWritable(members[0])
   })
 })

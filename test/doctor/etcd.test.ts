@@ -5,10 +5,10 @@ const unit = (...edits) => sample('etcd/etcd.service', ...edits)
 const variables = (...edits) => sample('etcd/etcd.conf', ...edits)
 const yaml = (...edits) => sample('etcd/etcd.yaml', ...edits)
 const pod = (...edits) => sample('etcd/pod.yaml', ...edits)
-const third = ',e3=https://10.0.0.3:2380'
-const state = '--initial-cluster-state=new'
+const thirdMember = ',e3=https://10.0.0.3:2380'
+const stateFlag = '--initial-cluster-state=new'
 
-describe('a sound member', () => {
+describe('a correctly configured member', () => {
   it.each([unit(), variables(), yaml(), pod()])(
     'in $path has no finding, also with CRLF and another name',
     ({ path, text }) => {
@@ -25,11 +25,11 @@ describe('a sound member', () => {
 
   it.each([
     ['variables of a script', unit(/10\.0\.0\.1\b/g, '$ADDRESS', '--name e1', '--name $NAME')],
-    ['marks to replace', unit(/10\.0\.0\.1\b/g, '<node ip>')],
-    ['a Jinja template', unit(third, '{% for m in members %},{{ m }}{% endfor %}')],
-    ['further members in a variable', unit(`,e2=https://10.0.0.2:2380${third}`, ',$OTHERS')],
+    ['placeholders', unit(/10\.0\.0\.1\b/g, '<node ip>')],
+    ['a Jinja template', unit(thirdMember, '{% for m in members %},{{ m }}{% endfor %}')],
+    ['further members in a variable', unit(`,e2=https://10.0.0.2:2380${thirdMember}`, ',$OTHERS')],
     ['discovery', unit(/--initial-cluster=.*/, '--discovery-srv=example.com \\')],
-    ['a gateway', unit('/etcd \\', '/etcd gateway start \\', third, '')],
+    ['a gateway', unit('/etcd \\', '/etcd gateway start \\', thirdMember, '')],
     [
       'a name for the advertised address',
       unit('peer-urls=https://10.0.0.1:2380 \\\n#', 'peer-urls=https://e1.example.com:2380 \\\n#'),
@@ -50,9 +50,13 @@ describe('a sound member', () => {
 
 describe('a mistake', () => {
   it.each([
-    ['two members', unit(third, ''), 'error etcd/quorum 14'],
+    ['two members', unit(thirdMember, ''), 'error etcd/quorum 14'],
     ['no list', unit(/ {2}--initial-cluster=.*\n/, ''), 'error etcd/quorum 9'],
-    ['four members', yaml(third, `${third},e4=https://10.0.0.4:2380`), 'warning etcd/quorum 7'],
+    [
+      'four members',
+      yaml(thirdMember, `${thirdMember},e4=https://10.0.0.4:2380`),
+      'warning etcd/quorum 7',
+    ],
     [
       'three on one machine',
       yaml('10.0.0.2:2380', '10.0.0.1:2381', '10.0.0.3:2380', '10.0.0.1:2382'),
@@ -90,10 +94,10 @@ describe('a mistake', () => {
     ],
     [
       'a space after a backslash',
-      unit(`${state} \\`, `${state} \\ `),
+      unit(`${stateFlag} \\`, `${stateFlag} \\ `),
       'error systemd/lost-flags 16',
     ],
-    ['an empty line', unit(`${state} \\`, `${state} \\\n`), 'error systemd/lost-flags 16'],
+    ['an empty line', unit(`${stateFlag} \\`, `${stateFlag} \\\n`), 'error systemd/lost-flags 16'],
     ['no restart', unit('Restart=on-failure', ''), 'warning systemd/no-restart 6'],
     ['plain HTTP', yaml('https://0.0.0.0:2379', 'http://0.0.0.0:2379'), 'error etcd/plain-http 3'],
     ['no client certificates', pod('auth=true', 'auth=false'), 'warning etcd/any-client 12'],
@@ -103,7 +107,15 @@ describe('a mistake', () => {
   ])('is found: %s', (_, file, finding) => expect(found([file])).toEqual([finding]))
 
   it('does not hide behind lost flags', () => {
-    const file = unit('--name e1 \\', '--name e1 \\ # first', `${state} \\`, state, third, '')
+    const file = unit(
+      '--name e1 \\',
+      '--name e1 \\ # first',
+      `${stateFlag} \\`,
+      stateFlag,
+      thirdMember,
+      '',
+    )
+
     expect(found([file])).toEqual([
       'error systemd/lost-flags 7',
       'error systemd/lost-flags 16',
@@ -119,14 +131,14 @@ describe('a mistake', () => {
     expect(correction(variables('"new"', '"exist"'))).toEqual([
       'ETCD_INITIAL_CLUSTER_STATE="existing"',
     ])
-    expect(correction(unit(state, '--initial-cluster-state=neu'))).toEqual([`${state} \\`])
+    expect(correction(unit(stateFlag, '--initial-cluster-state=neu'))).toEqual([`${stateFlag} \\`])
     expect(correction(yaml('name: e1', 'name: x'))).toEqual(['name: e1'])
     expect(correction(pod('name=cp-3', 'name=x'))).toEqual(['- --name=cp-3'])
   })
 })
 
 describe('several files', () => {
-  const start = (command: string) => ({
+  const unitWithFlags = (command: string) => ({
     path: 'etc/systemd/system/etcd.service',
     text: `[Service]\nEnvironmentFile=/etc/etcd/etcd.conf\nExecStart=/usr/bin/etcd --auto-tls --peer-auto-tls --client-cert-auth ${command}\nRestart=always\n`,
   })
@@ -134,9 +146,9 @@ describe('several files', () => {
   const conf = (...edits) => ({ ...variables(...edits), path: 'etc/etcd/etcd.conf' })
 
   it('of one unit give one finding, in the file that has the value', () => {
-    const { findings } = diagnose([start(''), conf('"new"', '"exist"')])
+    const { findings } = diagnose([unitWithFlags(''), conf('"new"', '"exist"')])
     expect(findings.map(({ at }) => at)).toEqual([{ file: 'etc/etcd/etcd.conf', line: 9 }])
-    expect(found([start('--name=e1'), conf()])).toEqual(['warning etcd/set-twice 3'])
+    expect(found([unitWithFlags('--name=e1'), conf()])).toEqual(['warning etcd/set-twice 3'])
   })
 
   it('include the drop-in that replaces the command', () => {
@@ -145,7 +157,7 @@ describe('several files', () => {
       text: unit('ExecStart=', 'ExecStart=\nExecStart=').text,
     }
 
-    expect(found([unit(third, ''), dropIn])).toEqual([])
+    expect(found([unit(thirdMember, ''), dropIn])).toEqual([])
   })
 
   const member = (n: number, ...edits) => {
@@ -174,7 +186,7 @@ describe('several files', () => {
   })
 
   it('show that no member creates the cluster', () => {
-    const joining = (n: number) => member(n, state, '--initial-cluster-state=existing')
+    const joining = (n: number) => member(n, stateFlag, '--initial-cluster-state=existing')
     expect(found({ a: joining(1), b: joining(2), c: joining(3) })).toEqual([
       'warning etcd/no-founder a:16',
     ])
@@ -182,9 +194,9 @@ describe('several files', () => {
   })
 
   it('show data on a file server', () => {
-    const fstab = (more: string) => ({
+    const fstab = (extraLines: string) => ({
       path: 'etc/fstab',
-      text: `/dev/vda1 / ext4 defaults\nnas:/x /var/lib nfs4 defaults\n${more}`,
+      text: `/dev/vda1 / ext4 defaults\nnas:/x /var/lib nfs4 defaults\n${extraLines}`,
     })
 
     expect(found([unit(), fstab('')])).toEqual(['warning etcd/network-disk 8'])
@@ -207,14 +219,14 @@ describe('several files', () => {
 })
 
 describe('a member in a container', () => {
-  const run = (options: string, ...edits) =>
+  const containerUnit = (options: string, ...edits) =>
     unit(
       '/usr/local/bin/etcd',
       `/usr/bin/podman run --name etcd ${options} example.com/etcd:v3.6 etcd`,
       ...edits,
     )
 
-  const plain = ['urls=https://10.0.0.1:2379,http://127.0.0.1:2379', 'urls=http://0.0.0.0:2379']
+  const plainHttp = ['urls=https://10.0.0.1:2379,http://127.0.0.1:2379', 'urls=http://0.0.0.0:2379']
 
   const compose = (...names: string[]) => ({
     path: 'compose.yaml',
@@ -222,17 +234,21 @@ describe('a member in a container', () => {
   })
 
   it.each([
-    ['no mistake', run('--net=host'), []],
-    ['two members', run('--net=host', third, ''), ['error etcd/quorum 14']],
-    ['a variable', run('-e ETCD_ELECTION_TIMEOUT=10000'), ['error etcd/slow-election 6']],
+    ['no mistake', containerUnit('--net=host'), []],
+    ['two members', containerUnit('--net=host', thirdMember, ''), ['error etcd/quorum 14']],
+    ['a variable', containerUnit('-e ETCD_ELECTION_TIMEOUT=10000'), ['error etcd/slow-election 6']],
     [
       'plain HTTP on the network of the host',
-      run('--network host', ...plain),
+      containerUnit('--network host', ...plainHttp),
       ['error etcd/plain-http 9'],
     ],
-    ['plain HTTP on a published port', run('-p 2379:2379', ...plain), ['error etcd/plain-http 9']],
-    ['plain HTTP on loopback', run('-p 127.0.0.1:2379:2379', ...plain), []],
+    [
+      'plain HTTP on a published port',
+      containerUnit('-p 2379:2379', ...plainHttp),
+      ['error etcd/plain-http 9'],
+    ],
+    ['plain HTTP on loopback', containerUnit('-p 127.0.0.1:2379:2379', ...plainHttp), []],
     ['two members in Compose', compose('a'), ['error etcd/quorum 5']],
-    ['a trial cluster in Compose', compose('a', 'b'), []],
+    ['a test cluster in Compose', compose('a', 'b'), []],
   ])('with %s', (_, file, findings) => expect(found([file])).toEqual(findings))
 })

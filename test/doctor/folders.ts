@@ -11,6 +11,7 @@ import { cli } from '../cli/terminal.js'
 export const directories = () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-doctor-'))
   afterAll(() => rmSync(root, { recursive: true }))
+
   return (files: Record<string, string | Buffer>): string => {
     const directory = mkdtempSync(join(root, 'files-'))
     for (const [path, content] of Object.entries(files)) {
@@ -22,8 +23,8 @@ export const directories = () => {
   }
 }
 
-export const doctor = (cwd: string, ...words: string[]) =>
-  cli(['doctor', ...words], { host: { cwd } })
+export const doctor = (cwd: string, ...args: string[]) =>
+  cli(['doctor', ...args], { host: { cwd } })
 
-export const asJson = async (cwd: string, ...words: string[]) =>
-  JSON.parse((await doctor(cwd, ...words, '-o', 'json')).out)
+export const asJson = async (cwd: string, ...args: string[]) =>
+  JSON.parse((await doctor(cwd, ...args, '-o', 'json')).out)

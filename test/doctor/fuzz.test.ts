@@ -11,7 +11,7 @@ const settings = {
   numRuns: Number(process.env.QUORATE_FUZZ_RUNS ?? 100),
 }
 
-const filesIn = (directory: string, pattern: RegExp) =>
+const readSamples = (directory: string, pattern: RegExp) =>
   readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && pattern.test(entry.name))
     .map((entry) => join(entry.parentPath, entry.name))
@@ -19,8 +19,8 @@ const filesIn = (directory: string, pattern: RegExp) =>
     .map((path) => ({ path: basename(path), text: readFileSync(path, 'utf8') }))
 
 const samples = [
-  ...filesIn(fixtures, /./),
-  ...filesIn(
+  ...readSamples(fixtures, /./),
+  ...readSamples(
     join(import.meta.dirname, '../render/golden'),
     /^(haproxy-fast|nginx-fast|keepalived-lb|kubeadm-ext)/,
   ),
@@ -54,30 +54,34 @@ const edits = fc.array(
   { minLength: 1, maxLength: 6 },
 )
 
-const edited = (text: string, changes: { at: number; count: number; piece: string }[]): string => {
+const applyEdits = (
+  text: string,
+  changes: { at: number; count: number; piece: string }[],
+): string => {
   const words = text.split(/(?=[\s=,:])|(?<=[\s=,:])/)
   for (const { at, count, piece } of changes) words.splice(at % (words.length + 1), count, piece)
   return words.join('')
 }
 
-it.each(analyzers.map((program) => ({ name: program.name, program })))(
+it.each(analyzers.map((analyzer) => ({ name: analyzer.name, analyzer })))(
   '$name survives damaged files',
-  ({ program }) => {
-    const own = samples.filter((file) => program.recognises(file))
-    expect(own).not.toEqual([])
+  ({ analyzer }) => {
+    const recognisedSamples = samples.filter((file) => analyzer.recognises(file))
+    expect(recognisedSamples).not.toEqual([])
 
     fc.assert(
       fc.property(
-        fc.constantFrom(...own),
+        fc.constantFrom(...recognisedSamples),
         edits,
         fc.constantFrom(...samples),
         ({ path, text }, changes, other) => {
-          const file = { path, text: edited(text, changes) }
+          const file = { path, text: applyEdits(text, changes) }
           const hosts = { a: [file, ...(other.path === path ? [] : [other])], b: [{ path, text }] }
           const { findings, examined, unexamined } = diagnose(hosts)
+
           expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
           expect(
-            examined.some((one) => one.host === 'a' && one.file === path) ||
+            examined.some((entry) => entry.host === 'a' && entry.file === path) ||
               unexamined.some(({ what }) => what.startsWith(`a:${path}`)),
           ).toBe(true)
 

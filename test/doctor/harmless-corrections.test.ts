@@ -120,8 +120,10 @@ describe('a correction keeps', () => {
     ['slow-detection', requestScript, 'fall 30', 'interval 1'],
     ['slow-detection', requestScript, 'interval 30', 'fall 1'],
     ['process-check', 'script "pidof haproxy"', 'fall 2', 'interval 1'],
-  ])('the good timing of a script: %s, %s, %s, %s', (rule, script, other, good) => {
-    expect(correct(`keepalived/${rule}`, keepalived(script, other, good))).toContain(`${good}\n`)
+  ])('the good timing of a script: %s, %s, %s, %s', (rule, script, other, goodSetting) => {
+    expect(correct(`keepalived/${rule}`, keepalived(script, other, goodSetting))).toContain(
+      `${goodSetting}\n`,
+    )
   })
 
   it.each(['owner-priority', 'takes-back'])(
@@ -143,12 +145,14 @@ describe('a correction keeps', () => {
   )
 
   it('the good timing of a virtual server', () => {
-    const quick = 'connect_timeout 1\nretry 0'
-    expect(correct('keepalived/slow-server-check', ipvs(40, quick))).toBe(ipvs(2, quick).text)
+    const fastCheck = 'connect_timeout 1\nretry 0'
+    expect(correct('keepalived/slow-server-check', ipvs(40, fastCheck))).toBe(
+      ipvs(2, fastCheck).text,
+    )
     expect(correct('keepalived/slow-server-check', ipvs(1, 'connect_timeout 20'))).toBe(
       ipvs(1, 'connect_timeout 2').text,
     )
-    expect(findCorrection('keepalived/no-readiness', [ipvs(1, quick)])).toContain(
+    expect(findCorrection('keepalived/no-readiness', [ipvs(1, fastCheck)])).toContain(
       'connect_timeout 1\n  retry 0',
     )
   })
@@ -179,8 +183,8 @@ describe('a correction keeps', () => {
     ],
     ['kubernetes/leader-election', 'kube-scheduler --leader-elect-lease-duration=6s', '15s'],
     ['systemd/no-restart', 'kube-scheduler\nRestart=on-success', 'on-failure'],
-  ])('what is good beside the mistake of %s', (rule, lines, worse) => {
-    expect(findCorrection(rule, [unit(lines)])).not.toContain(worse)
+  ])('the correct settings next to the mistake of %s', (rule, lines, worseSetting) => {
+    expect(findCorrection(rule, [unit(lines)])).not.toContain(worseSetting)
   })
 })
 
@@ -214,8 +218,8 @@ describe('a request in place of a process check', () => {
       [],
       '127.0.0.1:PORT',
     ],
-  ])('guesses no port: %s', (_name, command, beside, elsewhere, endpoint) => {
-    const files = { vip: [keepalived(`script "${command}"`), ...beside], elsewhere }
+  ])('guesses no port: %s', (_name, command, localFiles, elsewhere, endpoint) => {
+    const files = { vip: [keepalived(`script "${command}"`), ...localFiles], elsewhere }
     expect(findCorrection('keepalived/process-check', files)).toContain(
       `https://${endpoint}/livez"`,
     )

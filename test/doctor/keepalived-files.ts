@@ -45,8 +45,9 @@ export const keepalivedConf = (
   ].join('\n')
 
 /**
- * What the rules of keepalived find in these files, by host and path. All of them preempt, which
- * has tests of its own.
+ * The keepalived findings for these files, which are keyed by host and path.
+ * `keepalived/takes-back` is left out, because all the files preempt and that rule has its own
+ * tests.
  */
 export const findingsIn = (hosts: Record<string, Record<string, string>>): Finding[] =>
   diagnoseDiscovery({
@@ -84,11 +85,13 @@ export const correctedPair = (
   pair: readonly [string, string],
   order = (findings: Finding[]) => findings,
 ): [string, string] => {
-  const of = (host: string) =>
-    order(findingsOfPair(pair)).flatMap((one) => (one.host === host ? [one.correction] : []))
+  const listCorrections = (host: string) =>
+    order(findingsOfPair(pair)).flatMap((finding) =>
+      finding.host === host ? [finding.correction] : [],
+    )
 
   const correct = (text: string, host: string): string =>
-    corrected(text, ...of(host)).replaceAll(':PORT/', ':6443/')
+    corrected(text, ...listCorrections(host)).replaceAll(':PORT/', ':6443/')
 
   return [correct(pair[0], 'lb-1'), correct(pair[1], 'lb-2')]
 }

@@ -19,20 +19,21 @@ import {
   sound,
 } from './keepalived-files.js'
 
-const shared = readFileSync(
+const sharedConfig = readFileSync(
   new URL('../fixtures/doctor/keepalived/keepalived.conf', import.meta.url),
   'utf8',
 )
 
-const good = keepalivedConf(sound)
+const validConfig = keepalivedConf(sound)
 
-const short = (findings) =>
+const summarize = (findings) =>
   findings.map(({ rule, severity }) => `${rule.replace('keepalived/', '')} ${severity}`).sort()
 
-const alone = (text, more = {}) => short(findingsIn({ '': { 'keepalived.conf': text, ...more } }))
-const pair = (first, second) => short(findingsOfPair([first, second]))
+const summarizeConfig = (text, otherFiles = {}) =>
+  summarize(findingsIn({ '': { 'keepalived.conf': text, ...otherFiles } }))
+const summarizePair = (first, second) => summarize(findingsOfPair([first, second]))
 
-const diagnosis = (text) =>
+const diagnoseConfig = (text) =>
   diagnoseDiscovery({
     hosts: [{ name: '', files: [{ path: 'keepalived.conf', text }] }],
     unexamined: [],
@@ -45,9 +46,9 @@ const haproxy = (bind, first = '10.99.0.21') =>
 
 describe('the parser of keepalived.conf', () => {
   it.each(['\n', '\r\n'])(
-    'expands definitions and conditions for a host, with the line end %j',
-    (end) => {
-      const files = [{ path: 'keepalived.conf', text: shared.replaceAll('\n', end) }]
+    'expands definitions and conditions for a host, with the line ending %j',
+    (lineEnding) => {
+      const files = [{ path: 'keepalived.conf', text: sharedConfig.replaceAll('\n', lineEnding) }]
       expect(readVrrpInstances(files, 'lb-2')).toEqual([
         {
           name: 'api',
@@ -65,7 +66,7 @@ describe('the parser of keepalived.conf', () => {
           ],
         },
       ])
-      expect(diagnosis(files[0].text)).toMatchObject({
+      expect(diagnoseConfig(files[0].text)).toMatchObject({
         findings: [{ rule: 'keepalived/takes-back' }],
         unexamined: [],
       })
@@ -73,21 +74,21 @@ describe('the parser of keepalived.conf', () => {
   )
 
   it('compares the machines that one file describes', () => {
-    expect(alone(shared.replace('@lb-2 192.0.2.11', '@lb-2 192.0.2.19'))).toEqual([
+    expect(summarizeConfig(sharedConfig.replace('@lb-2 192.0.2.11', '@lb-2 192.0.2.19'))).toEqual([
       'unicast-peers error',
     ])
   })
 
   it('reports a finding in the included file, and assumes nothing about one that is missing', () => {
     const main = 'include conf.d/*.conf\n'
-    const found = findingsIn({
+    const findings = findingsIn({
       '': { 'keepalived.conf': main, 'conf.d/api.conf': keepalivedConf({}) },
     })
 
-    expect(found).toMatchObject([
+    expect(findings).toMatchObject([
       { rule: 'keepalived/no-tracking', at: { file: 'conf.d/api.conf', line: 5 } },
     ])
-    expect(alone(keepalivedConf({ instance: ['include tracks.conf'] }))).toEqual([])
+    expect(summarizeConfig(keepalivedConf({ instance: ['include tracks.conf'] }))).toEqual([])
   })
 
   it.each([
@@ -98,18 +99,18 @@ describe('the parser of keepalived.conf', () => {
     ],
     ['deep blocks', `virtual_server a {\n${'b {\n'.repeat(100)}`],
   ])('refuses %s', (_, text) => {
-    expect(diagnosis(text).unexamined.map(({ reason }) => reason)).toEqual([
+    expect(diagnoseConfig(text).unexamined.map(({ reason }) => reason)).toEqual([
       expect.stringMatching(/nested|too many/),
     ])
   })
 
   it('never fails on a mixture of its keywords', () => {
     const pieces = [
-      ...new Set(`${shared}\n${good}`.split('\n')),
+      ...new Set(`${sharedConfig}\n${validConfig}`.split('\n')),
       ...'{ } " \\ $ @ ~SEQ( {{ }} {% include weight vrrp_strict nopreempt'.split(' '),
     ]
 
-    const more = [
+    const extraPieces = [
       'virtual_server 10.0.0.1 6443 {',
       'real_server 10.0.0.2 6443 {',
       'TCP_CHECK {',
@@ -121,16 +122,16 @@ describe('the parser of keepalived.conf', () => {
 
     const text = fc.array(
       fc.tuple(
-        fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...pieces, ...more) }, fc.string()),
+        fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...pieces, ...extraPieces) }, fc.string()),
         fc.constantFrom('\n', '\n', ' '),
       ),
       { maxLength: 60, size: 'max' },
     )
 
     fc.assert(
-      fc.property(text, fc.nat(good.length), (parts, at) => {
-        const { findings, unexamined } = diagnosis(
-          good.slice(0, at) + parts.flat().join('') + good.slice(at),
+      fc.property(text, fc.nat(validConfig.length), (parts, offset) => {
+        const { findings, unexamined } = diagnoseConfig(
+          validConfig.slice(0, offset) + parts.flat().join('') + validConfig.slice(offset),
         )
         expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
         for (const { consequence } of findings) {
@@ -144,38 +145,44 @@ describe('the parser of keepalived.conf', () => {
 
 describe('the rules for keepalived', () => {
   it.each(cases)('finds $rule, and nothing after its correction', ({ rule, parts, holder }) => {
-    const found = findingsOfPair(pairOf(parts, holder))
-    expect(new Set(short(found))).toEqual(new Set([`${rule} error`]))
+    const findings = findingsOfPair(pairOf(parts, holder))
+    expect(new Set(summarize(findings))).toEqual(new Set([`${rule} error`]))
     expect(findingsOfPair(correctedPair(pairOf(parts, holder)))).toEqual([])
   })
 
-  it('warns of a holder that is cut off, if the check asks only the proxy itself', () => {
-    const asking = (url) =>
+  it('warns of a holder that is cut off, if the check queries only the proxy itself', () => {
+    const diagnoseWithCheckUrl = (url) =>
       findingsOfPair(
         pairOf({ script: [`script "/usr/bin/curl -fsk --max-time 1 ${url}"`, 'interval 2'] }),
       )
 
-    const [finding] = asking('http://127.0.0.1:8404/ready')
+    const [finding] = diagnoseWithCheckUrl('http://127.0.0.1:8404/ready')
     expect(finding).toMatchObject({ rule: 'keepalived/deaf-holder', severity: 'warning' })
     expect(finding.outages).toContainEqual({ fault: 'holder-deaf', span: 'until repaired' })
-    expect(short(asking('https://localhost:6443/healthz'))).not.toContain('deaf-holder warning')
+    expect(summarize(diagnoseWithCheckUrl('https://localhost:6443/healthz'))).not.toContain(
+      'deaf-holder warning',
+    )
   })
 
-  it('only warns of a check of the process if nothing shows that the address is that of the API', () => {
+  it('only warns of a process check if nothing shows that the address is that of the API', () => {
     const text = keepalivedConf({ script: ['script "killall -0 haproxy"'] }).replace(
       ' kube',
       ' VI_1',
     )
 
-    expect(alone(text)).toEqual(['process-check warning'])
-    expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['process-check error'])
+    expect(summarizeConfig(text)).toEqual(['process-check warning'])
+    expect(summarizeConfig(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual([
+      'process-check error',
+    ])
   })
 
-  it('does not take an address without any check for that of the API', () => {
+  it('does not mistake an address without any check for that of the API', () => {
     const text = keepalivedConf({}).replace(' kube', ' VI_1')
-    expect(alone(text)).toEqual(['no-tracking warning'])
-    expect(diagnosis(text).findings[0].consequence).not.toContain('API')
-    expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['no-tracking error'])
+    expect(summarizeConfig(text)).toEqual(['no-tracking warning'])
+    expect(diagnoseConfig(text).findings[0].consequence).not.toContain('API')
+    expect(summarizeConfig(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual([
+      'no-tracking error',
+    ])
     expect(findingsIn({ '': { 'k8s/keepalived.conf': text } })).toMatchObject([
       { severity: 'error' },
     ])
@@ -183,9 +190,9 @@ describe('the rules for keepalived', () => {
 
   it('ignores the example and the copies beside keepalived.conf', () => {
     expect(
-      alone(good, {
+      summarizeConfig(validConfig, {
         'keepalived.conf.sample': keepalivedConf({}),
-        'keepalived.conf.bak': good.replace('id 51', 'id 5'),
+        'keepalived.conf.bak': validConfig.replace('id 51', 'id 5'),
       }),
     ).toEqual([])
   })
@@ -200,7 +207,7 @@ describe('the rules for keepalived', () => {
     ],
     [{ nonlocalBind: false }, ['nonlocal-bind error']],
   ])('evaluates a live host with %j', (facts, expected) => {
-    const usual = {
+    const defaultFacts = {
       address: '10.99.0.11',
       addresses: { host0: ['10.99.0.11/24'] },
       scripts: {},
@@ -208,18 +215,18 @@ describe('the rules for keepalived', () => {
     }
 
     const files = [
-      { path: '/etc/keepalived/keepalived.conf', text: good },
+      { path: '/etc/keepalived/keepalived.conf', text: validConfig },
       { path: '/etc/haproxy/haproxy.cfg', text: haproxy('10.99.0.10:6443') },
     ]
     const site = openSite({
-      hosts: [{ name: 'lb-1', files, live: { ...usual, ...facts } }],
+      hosts: [{ name: 'lb-1', files, live: { ...defaultFacts, ...facts } }],
       unexamined: [],
     })
-    const found = keepalivedAnalyzer.rules.flatMap(({ id, check }) =>
-      [...check(site)].map((one) => ({ rule: id, severity: getSeverity(one) })),
+    const findings = keepalivedAnalyzer.rules.flatMap(({ id, check }) =>
+      [...check(site)].map((finding) => ({ rule: id, severity: getSeverity(finding) })),
     )
 
-    expect(short(found)).toEqual(expected)
+    expect(summarize(findings)).toEqual(expected)
   })
 
   it('predicts detection and takeover', () => {
@@ -233,7 +240,7 @@ describe('the rules for keepalived', () => {
   it.each([
     [
       'a misspelt name',
-      good.replace('vrrp_script proxy', 'vrrp_script other'),
+      validConfig.replace('vrrp_script proxy', 'vrrp_script other'),
       'ignored-check error',
     ],
     [
@@ -243,7 +250,7 @@ describe('the rules for keepalived', () => {
     ],
     [
       'a weight in a sync group',
-      `vrrp_sync_group g {\ngroup {\nkube\nb\n}\n}\n${good.replace('fall 2', 'weight -9')}`,
+      `vrrp_sync_group g {\ngroup {\nkube\nb\n}\n}\n${validConfig.replace('fall 2', 'weight -9')}`,
       'ignored-check error',
     ],
     [
@@ -251,11 +258,11 @@ describe('the rules for keepalived', () => {
       keepalivedConf({ ...sound, tracks: false }),
       'no-tracking error',
     ],
-    ['a semicolon after the router ID', good.replace('id 51', 'id 51;'), 'broken error'],
-    ['a router ID above 255', good.replace('id 51', 'id 300'), 'broken error'],
-    ['no interface', good.replace('interface host0', ''), 'broken error'],
-    ['an invalid address', good.replace('10.99.0.10', '10.99.0.310'), 'broken error'],
-    ['a block that is not closed', good.replace('fall 2\n}', ''), 'broken error'],
+    ['a semicolon after the router ID', validConfig.replace('id 51', 'id 51;'), 'broken error'],
+    ['a router ID above 255', validConfig.replace('id 51', 'id 300'), 'broken error'],
+    ['no interface', validConfig.replace('interface host0', ''), 'broken error'],
+    ['an invalid address', validConfig.replace('10.99.0.10', '10.99.0.310'), 'broken error'],
+    ['a block that is not closed', validConfig.replace('fall 2\n}', ''), 'broken error'],
     [
       'unicast in strict mode',
       withLines('strict_mode on', 'unicast_peer { 10.99.0.12 }'),
@@ -272,7 +279,7 @@ describe('the rules for keepalived', () => {
       'wrong-interface warning',
     ],
     ['adverts every 2 s', withLines('advert_int 2'), 'slow-advert warning'],
-  ])('finds %s', (_, text, expected) => expect(alone(text)).toEqual([expected]))
+  ])('finds %s', (_, text, expected) => expect(summarizeConfig(text)).toEqual([expected]))
 
   it.each([
     ['a router', keepalivedConf({}).replace('10.99.0.10', '10.99.0.1').replace(' kube', ' office')],
@@ -285,21 +292,21 @@ describe('the rules for keepalived', () => {
     ],
     [
       'a template',
-      good
+      validConfig
         .replace('51', '{{ id }}')
         .replace('10.99.0.10', '{{ address }}')
         .replace('priority 101', '{% if a %}\npriority 255\n{% else %}\npriority <N>\n{% endif %}'),
     ],
     [
       'variables',
-      good
+      validConfig
         .replace('51', '$' + '{ID}')
         .replace('10.99.0.10', 'VIRTUAL_IP')
         .replace('interval 2', 'interval $SECONDS'),
     ],
     ['a tracked file', keepalivedConf({ instance: ['track_file { ready }'] })],
     ['priority 255 without a weight', withLines('priority 255')],
-  ])('finds nothing in %s', (_, text) => expect(alone(text)).toEqual([]))
+  ])('finds nothing in %s', (_, text) => expect(summarizeConfig(text)).toEqual([]))
 
   it('finds nothing in a fragment whose script is elsewhere', () => {
     const text = keepalivedConf({ tracks: true }).replace(/^global_defs[^}]*\}/, '')
@@ -311,13 +318,13 @@ describe('the rules for keepalived', () => {
       script: ['script /etc/keepalived/check.sh', 'weight -5'],
       instance: ['nopreempt'],
     })
-    const restarts = '#!/bin/sh\npidof haproxy || systemctl stop keepalived\n'
+    const stoppingScript = '#!/bin/sh\npidof haproxy || systemctl stop keepalived\n'
 
-    expect(alone(text, { 'check.sh': restarts })).toEqual(['process-check error'])
+    expect(summarizeConfig(text, { 'check.sh': stoppingScript })).toEqual(['process-check error'])
     expect(
-      alone(text, { 'check.sh': '#!/bin/sh\n# not pidof \ncurl -m 1 localhost:8404' }),
+      summarizeConfig(text, { 'check.sh': '#!/bin/sh\n# not pidof \ncurl -m 1 localhost:8404' }),
     ).toEqual(['nopreempt-weight error'])
-    expect(diagnosis(text).unexamined).toEqual([
+    expect(diagnoseConfig(text).unexamined).toEqual([
       { what: 'keepalived.conf:6', reason: 'the check script is not among the given files' },
     ])
   })
@@ -332,37 +339,39 @@ describe('the rules for keepalived', () => {
   ])('classifies %s', (text, kind) => expect(analyzeCheckScript(text).kind).toBe(kind))
 
   it.each([
-    ['router ID', good, good.replace('id 51', 'id 52')],
-    ['version', good, withLines('version 3')],
+    ['router ID', validConfig, validConfig.replace('id 51', 'id 52')],
+    ['version', validConfig, withLines('version 3')],
     [
       'password',
-      ...['first', 'second'].map((word) =>
-        withLines(`authentication { auth_type PASS\nauth_pass ${word} }`),
+      ...['first', 'second'].map((password) =>
+        withLines(`authentication { auth_type PASS\nauth_pass ${password} }`),
       ),
     ],
-    ['addresses', good, good.replace('10.99.0.10', '10.99.0.100')],
-    ['interval', withLines('advert_int 2'), good],
+    ['addresses', validConfig, validConfig.replace('10.99.0.10', '10.99.0.100')],
+    ['interval', withLines('advert_int 2'), validConfig],
   ])('finds peers with another %s', (_, first, second) => {
-    const found = findingsOfPair([first, second]).filter(({ severity }) => severity === 'error')
-    expect(short(found)).toEqual(['peer-mismatch error'])
-    expect(JSON.stringify(found)).not.toMatch(/first|second/)
+    const findings = findingsOfPair([first, second]).filter(({ severity }) => severity === 'error')
+    expect(summarize(findings)).toEqual(['peer-mismatch error'])
+    expect(JSON.stringify(findings)).not.toMatch(/first|second/)
   })
 
   it('accepts peers whose passwords differ after 8 characters, and intervals that differ in version 3', () => {
     expect(
-      pair(
-        ...['1', '2'].map((end) =>
-          withLines(`authentication { auth_type PASS\nauth_pass 12345678${end} }`),
+      summarizePair(
+        ...['1', '2'].map((suffix) =>
+          withLines(`authentication { auth_type PASS\nauth_pass 12345678${suffix} }`),
         ),
       ),
     ).toEqual([])
-    expect(pair(withLines('version 3', 'advert_int 0.5'), withLines('version 3'))).toEqual([])
+    expect(summarizePair(withLines('version 3', 'advert_int 0.5'), withLines('version 3'))).toEqual(
+      [],
+    )
   })
 
   it('finds a file with unicast that was copied, and a peer with multicast', () => {
     const unicast = withLines('unicast_src_ip 10.99.0.11', 'unicast_peer { 10.99.0.12 }')
-    expect(pair(unicast, unicast)).toEqual(['unicast-peers error', 'unicast-peers error'])
-    expect(pair(unicast, good)).toEqual(['unicast-peers error'])
+    expect(summarizePair(unicast, unicast)).toEqual(['unicast-peers error', 'unicast-peers error'])
+    expect(summarizePair(unicast, validConfig)).toEqual(['unicast-peers error'])
   })
 
   it.each([
@@ -376,23 +385,27 @@ describe('the rules for keepalived', () => {
       ['nonlocal-bind error'],
     ],
     ['10.99.0.10:6443', { 'sysctl.conf': 'net.ipv4.ip_nonlocal_bind=1' }, []],
-  ])('evaluates a proxy that binds %s with %j', (bind, more, expected) => {
-    expect(alone(good, { 'haproxy.cfg': haproxy(bind), ...more })).toEqual(expected)
+  ])('evaluates a proxy that binds %s with %j', (bind, otherFiles, expected) => {
+    expect(summarizeConfig(validConfig, { 'haproxy.cfg': haproxy(bind), ...otherFiles })).toEqual(
+      expected,
+    )
   })
 
   it('finds the virtual IP among the servers of the proxy', () => {
-    expect(alone(good, { 'haproxy.cfg': haproxy('*:6443', '10.99.0.10') })).toEqual([
-      'proxy-loop error',
-    ])
+    expect(
+      summarizeConfig(validConfig, { 'haproxy.cfg': haproxy('*:6443', '10.99.0.10') }),
+    ).toEqual(['proxy-loop error'])
   })
 
   it('finds a single balancer only among several hosts', () => {
     const balancer = { 'haproxy.cfg': haproxy('*:6443') }
-    expect(short(findingsIn({ 'lb-1': balancer }))).toEqual([])
-    expect(short(findingsIn({ 'lb-1': balancer, 'cp-1': {} }))).toEqual(['one-balancer error'])
-    expect(short(findingsIn({ 'lb-1': balancer, 'lb-2': balancer }))).toEqual([])
+    expect(summarize(findingsIn({ 'lb-1': balancer }))).toEqual([])
+    expect(summarize(findingsIn({ 'lb-1': balancer, 'cp-1': {} }))).toEqual(['one-balancer error'])
+    expect(summarize(findingsIn({ 'lb-1': balancer, 'lb-2': balancer }))).toEqual([])
     expect(
-      short(findingsIn({ 'lb-1': { ...balancer, 'keepalived.conf': good }, 'cp-1': {} })),
+      summarize(
+        findingsIn({ 'lb-1': { ...balancer, 'keepalived.conf': validConfig }, 'cp-1': {} }),
+      ),
     ).toEqual(['one-balancer warning'])
   })
 
@@ -404,13 +417,13 @@ describe('the rules for keepalived', () => {
         .join('')}}\n`
 
     const ready = 'SSL_GET {\nurl {\npath /readyz\n}\nconnect_timeout 2\n}'
-    expect(alone(service(ready, 2))).toEqual([])
-    expect(alone(service(ready, 1))).toEqual(['one-real-server error'])
-    expect(alone(service('TCP_CHECK {\nconnect_timeout 8\n}', 2))).toEqual([
+    expect(summarizeConfig(service(ready, 2))).toEqual([])
+    expect(summarizeConfig(service(ready, 1))).toEqual(['one-real-server error'])
+    expect(summarizeConfig(service('TCP_CHECK {\nconnect_timeout 8\n}', 2))).toEqual([
       'no-readiness error',
       'slow-server-check error',
     ])
-    expect(alone(service('', 1, 80))).toEqual([])
+    expect(summarizeConfig(service('', 1, 80))).toEqual([])
   })
 })
 
@@ -420,11 +433,11 @@ describe('what a load balancer does besides the API', () => {
     'stream {\nupstream api {\nserver 10.99.0.21:6443;\n}\nserver {\nlisten 6443;\nproxy_pass api;\n}\n}\n'
   const web = (line) => `${stream}http {\nserver {\nlisten 80;\n${line}\n}\n}\n`
 
-  const usesOf = (files) =>
+  const listOtherUses = (files) =>
     listOtherBalancerUses(
       {
         name: 'lb-1',
-        files: Object.entries({ 'keepalived.conf': good, ...files }).map(([path, text]) => ({
+        files: Object.entries({ 'keepalived.conf': validConfig, ...files }).map(([path, text]) => ({
           path,
           text,
         })),
@@ -435,7 +448,9 @@ describe('what a load balancer does besides the API', () => {
   it.each([
     { 'haproxy.cfg': `${api}listen stats\n  bind :9000\n  stats enable\n` },
     { 'nginx.conf': web('root /var/www/html;') },
-  ])('is nothing with a status or welcome page', (files) => expect(usesOf(files)).toEqual([]))
+  ])('is nothing with a status or welcome page', (files) =>
+    expect(listOtherUses(files)).toEqual([]),
+  )
 
   it.each([
     [
@@ -461,5 +476,5 @@ describe('what a load balancer does besides the API', () => {
       'kubelet.conf uses haproxy at another address than the virtual IP',
     ],
     [{}, 'no haproxy or nginx forwards port 6443 to the API servers'],
-  ])('is named: %#', (files, expected) => expect(usesOf(files)).toEqual([expected]))
+  ])('is named: %#', (files, expected) => expect(listOtherUses(files)).toEqual([expected]))
 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { TestCa } from '../client/support/certificates.js'
 import { diagnose, found, sample } from './samples.js'
 
-const file =
+const sampleBuilder =
   (name: string) =>
   (...edits) =>
     sample(`kubernetes/${name}`, ...edits)
@@ -13,18 +13,18 @@ const [api, kubeadm, kubeconfig, kubelet, vip] = [
   'kubelet.conf',
   'kubelet.service',
   'kube-vip.yaml',
-].map(file)
+].map(sampleBuilder)
 
-const last = '--allow-privileged=true'
+const lastFlag = '--allow-privileged=true'
 
 describe('one file', () => {
   it.each([api(), kubeadm(), kubeconfig(), kubelet(), vip()])(
-    '$path is examined and sound',
-    (one) => {
-      expect(diagnose([one])).toMatchObject({
+    '$path is inspected and has no finding',
+    (input) => {
+      expect(diagnose([input])).toMatchObject({
         findings: [],
         unexamined: [],
-        examined: [{ file: one.path }],
+        examined: [{ file: input.path }],
       })
     },
   )
@@ -52,12 +52,12 @@ describe('one file', () => {
       'warning kubernetes/removed-flag 6',
     ],
     [
-      'a misspelt program',
+      'a misspelt binary',
       kubelet('bin/kubelet', 'bin/kube-controller-mansger'),
       'warning systemd/misspelt-program 6',
     ],
-    ['a long dash', api(last, '–allow-privileged=true'), 'error kubernetes/broken 13'],
-    ['the insecure port', api(last, '--address=0.0.0.0'), 'error kubernetes/insecure-port 13'],
+    ['a long dash', api(lastFlag, '–allow-privileged=true'), 'error kubernetes/broken 13'],
+    ['the insecure port', api(lastFlag, '--address=0.0.0.0'), 'error kubernetes/insecure-port 13'],
     [
       'etcd without TLS',
       api('https://127.0.0.1:2379', 'http://10.0.0.1:2379,http://10.0.0.2:2379'),
@@ -66,17 +66,17 @@ describe('one file', () => {
     ['one remote member', api('127.0.0.1', '10.0.0.2'), 'warning kubernetes/etcd-servers 12'],
     [
       'the old reconciler',
-      api(last, '--endpoint-reconciler-type=master-count'),
+      api(lastFlag, '--endpoint-reconciler-type=master-count'),
       'warning kubernetes/advertise-address 13',
     ],
     ['a client without TLS', kubeconfig('https', 'http'), 'error kubeconfig/unverified 7'],
     ['a long lease of kube-vip', vip('"5"', '"15"'), 'error kube-vip/slow-lease 16'],
     ['a pull of kube-vip', vip('IfNotPresent', 'Always'), 'warning kube-vip/always-pulls 9'],
-  ])('has %s', (_, one, finding) => expect(found([one])).toEqual([finding]))
+  ])('has %s', (_, input, finding) => expect(found([input])).toEqual([finding]))
 
   // The verdicts are those of `kubeadm config validate` 1.34.
   it.each([
-    ['a remark without #', '"a" (the name)', 9],
+    ['a comment without #', '"a" (the name)', 9],
     ['an open quote', '"a', 9],
     ['an open bracket', '[a', 9],
     ['an unknown escape', '"a\\qb"', 9],
@@ -105,14 +105,14 @@ describe('one file', () => {
     expect(found([kubeadm('networking:', `clusterName: ${value}\nnetworking:`)])).toEqual([]),
   )
 
-  it('shows the mistake behind a remark without #', () => {
+  it('shows the mistake behind a comment without #', () => {
     expect(found([kubeadm('10.0.0.100:6443', '"10.0.0.1:6443" (proxy)')])).toEqual([
       'error kubernetes/broken 8',
       'error kubeadm/no-endpoint 8',
     ])
   })
 
-  it('with only variables is examined without its unit', () => {
+  it('with only variables is inspected without its unit', () => {
     const text =
       'KUBE_APISERVER_OPTS="--v=2 \\\n--etcd-servers=http://10.0.0.1:2379,http://10.0.0.2:2379"\n'
     expect(found([{ path: 'apiserver', text }])).toEqual(['error kubernetes/etcd-servers 2'])
@@ -120,11 +120,11 @@ describe('one file', () => {
 })
 
 describe('several hosts', () => {
-  const pinned = kubeconfig('10.0.0.100', '10.0.0.1')
+  const pinnedKubeconfig = kubeconfig('10.0.0.100', '10.0.0.1')
 
   it("show a kubelet that depends on another machine's API server", () => {
-    expect(found({ 'cp-1': [api(), pinned], 'w-1': [kubeconfig()] })).toEqual([])
-    expect(found({ 'cp-1': [api()], 'w-1': [pinned] })).toEqual([
+    expect(found({ 'cp-1': [api(), pinnedKubeconfig], 'w-1': [kubeconfig()] })).toEqual([])
+    expect(found({ 'cp-1': [api()], 'w-1': [pinnedKubeconfig] })).toEqual([
       'error kubeconfig/one-server w-1:7',
     ])
   })
@@ -135,7 +135,7 @@ describe('several hosts', () => {
     ])
   })
 
-  it('do not take a virtual IP for a machine', () => {
+  it('do not mistake a virtual IP for a machine', () => {
     expect(
       found({ 'cp-1': [api('10.0.0.1', '10.0.0.100'), vip(), kubeadm()], 'w-1': [kubeconfig()] }),
     ).toEqual([])
@@ -156,7 +156,7 @@ describe('several hosts', () => {
   })
 
   it('show another CA and a certificate without the endpoint', async () => {
-    const [ours, other] = await Promise.all([TestCa.make(), TestCa.make()])
+    const [clusterCA, otherCA] = await Promise.all([TestCa.make(), TestCa.make()])
 
     const host = async (ca: TestCa, ip: string) => [
       kubeconfig(),
@@ -164,12 +164,12 @@ describe('several hosts', () => {
       { path: 'pki/apiserver.crt', text: (await ca.leaf('api', { dns: [], ip: [ip] })).cert },
     ]
 
-    const a = await host(ours, '10.0.0.100')
-    expect(found({ a, b: await host(ours, '10.0.0.100') })).toEqual([])
-    expect(found({ a, b: await host(other, '10.0.0.100') })).toEqual([
+    const a = await host(clusterCA, '10.0.0.100')
+    expect(found({ a, b: await host(clusterCA, '10.0.0.100') })).toEqual([])
+    expect(found({ a, b: await host(otherCA, '10.0.0.100') })).toEqual([
       'error certificates/hosts-differ b:1',
     ])
-    expect(found({ a, b: await host(ours, '10.0.0.2') })).toEqual([
+    expect(found({ a, b: await host(clusterCA, '10.0.0.2') })).toEqual([
       'error certificates/missing-name b:1',
     ])
   })

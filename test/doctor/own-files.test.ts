@@ -17,7 +17,7 @@ afterAll(() => rmSync(directory, { recursive: true }))
  * These clusters really have a single point of failure, of which `config validate` warns too.
  * doctor must name exactly that.
  */
-const intended: Record<string, string[]> = {
+const intendedErrors: Record<string, string[]> = {
   'single.yaml': ['haproxy/one-backend'],
   'node-local.yaml': ['kubeadm/no-endpoint'],
 }
@@ -33,7 +33,7 @@ it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))(
 
     const { cluster } = await loadClusterFile(join(directory, name))
     for (const timing of ['fast', 'standard', 'wide-area'] as const) {
-      const filesOf = (machine) =>
+      const renderFiles = (machine) =>
         machineFiles(cluster, machine, getTiming({ ...cluster, timing }), {
           lab: false,
           isHost: true,
@@ -41,31 +41,33 @@ it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))(
         }).map(({ path, content }) => ({ path, text: content }))
 
       const hosts = Object.fromEntries(
-        cluster.machines.map((machine) => [machine.name, filesOf(machine)]),
+        cluster.machines.map((machine) => [machine.name, renderFiles(machine)]),
       )
-      const errorsIn = ({ findings }) => findings.filter(({ severity }) => severity === 'error')
-      const together = diagnose(hosts)
+      const listErrors = ({ findings }) => findings.filter(({ severity }) => severity === 'error')
+      const clusterDiagnosis = diagnose(hosts)
 
-      expect(together.examined.length).toBeGreaterThan(cluster.machines.length)
-      expect(together.unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual(
-        [],
-      )
+      expect(clusterDiagnosis.examined.length).toBeGreaterThan(cluster.machines.length)
+      expect(
+        clusterDiagnosis.unexamined.filter(({ reason }) => reason.includes('quorate failed')),
+      ).toEqual([])
 
-      const firstOfRoles = new Map(
+      const filesByRoles = new Map(
         cluster.machines.toReversed().map(({ name, roles }) => [roles.join(), hosts[name]]),
       )
-      const alone =
+      const partialFileSets =
         timing === cluster.timing
-          ? [...firstOfRoles.values()].flatMap((files) => [files, ...files.map((file) => [file])])
+          ? [...filesByRoles.values()].flatMap((files) => [files, ...files.map((file) => [file])])
           : []
-      const errors = [together, ...alone.map((files) => diagnose(files))].flatMap(errorsIn)
+      const errors = [clusterDiagnosis, ...partialFileSets.map((files) => diagnose(files))].flatMap(
+        listErrors,
+      )
 
       // With this timing, the proxy of each node checks so rarely that it can need 16.5 s.
-      const slow =
+      const slowDetection =
         cluster.balancer === 'node-local' && timing === 'wide-area'
           ? ['haproxy/slow-detection']
           : []
-      const expected = [...slow, ...(intended[name] ?? [])]
+      const expected = [...slowDetection, ...(intendedErrors[name] ?? [])]
 
       expect(errors.filter(({ rule }) => !expected.includes(rule)).slice(0, 2), timing).toEqual([])
       expect([...new Set(errors.map(({ rule }) => rule))].sort()).toEqual(expected)
@@ -78,14 +80,14 @@ it('the configuration of Corosync and Pacemaker has no finding, unless the addre
   const timing = getTiming(cluster)
   const cib = renderCib(cluster, timing)
 
-  const withCib = (text: string) =>
+  const diagnoseWithCib = (text: string) =>
     diagnose([
       { path: 'corosync.conf', text: renderCorosync(cluster, timing) },
       { path: 'cib.xml', text },
     ])
 
-  expect(withCib(cib)).toMatchObject({ findings: [], unexamined: [] })
-  expect(withCib(cib.replace(/<constraints>.*<\/constraints>/s, '')).findings).toMatchObject([
-    { rule: 'pacemaker/proxy-not-tracked' },
-  ])
+  expect(diagnoseWithCib(cib)).toMatchObject({ findings: [], unexamined: [] })
+  expect(
+    diagnoseWithCib(cib.replace(/<constraints>.*<\/constraints>/s, '')).findings,
+  ).toMatchObject([{ rule: 'pacemaker/proxy-not-tracked' }])
 })

@@ -6,12 +6,12 @@ type Edits = (string | RegExp)[]
 const cib = (...edits: Edits) => sample('pacemaker/cib.xml', ...edits)
 const conf = (...edits: Edits) => sample('pacemaker/corosync.conf', ...edits)
 
-const two = [/ {2}node \{\n {4}name: lb-3[^}]*\}\n/, '']
+const twoNodes = [/ {2}node \{\n {4}name: lb-3[^}]*\}\n/, '']
 const quorum = (lines: string) => ['corosync_votequorum', `corosync_votequorum\n${lines}`]
-const ignores = ['"stop"', '"ignore"']
+const ignoreQuorum = ['"stop"', '"ignore"']
 const fencing = ['value="false"', 'value="true"']
 
-const device = [
+const fenceDevice = [
   '</resources>',
   '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/></resources>',
 ]
@@ -36,7 +36,7 @@ const follows = (name: string) =>
     `<rsc_location rsc="vip"><rule><expression attribute="${name}"/></rule></rsc_location>`,
   )
 
-const untied = [/<rsc_colocation.*/, '']
+const noColocation = [/<rsc_colocation.*/, '']
 
 const standby = [
   'uname="lb-3"/>',
@@ -45,8 +45,8 @@ const standby = [
 
 /** The edits of cib.xml and of corosync.conf, and the findings. */
 const cases: Record<string, [Edits, Edits, ...string[]]> = {
-  sound: [[], []],
-  'line ends of Windows': [
+  'no mistake': [[], []],
+  'Windows line endings': [
     [/\n/g, '\r\n', /^/, '\uFEFF'],
     [/\n/g, '\r\n'],
   ],
@@ -57,28 +57,32 @@ const cases: Record<string, [Edits, Edits, ...string[]]> = {
   'no encryption': [[], ['aes256', 'none'], 'warning corosync/unencrypted 5'],
   'no authentication': [[], [/ {2}crypto.*\n/g, ''], 'error corosync/unencrypted 2'],
   secauth: [[], [/ {2}crypto.*\n/g, 'secauth: on\n']],
-  'two nodes': [[], two, 'error pacemaker/two-nodes 11'],
-  two_node: [[], [...two, ...quorum('two_node: 1')], 'warning pacemaker/two-nodes 10'],
+  'two nodes': [[], twoNodes, 'error pacemaker/two-nodes 11'],
+  two_node: [[], [...twoNodes, ...quorum('two_node: 1')], 'warning pacemaker/two-nodes 10'],
   'two_node with fencing': [
-    [...fencing, ...device, ...ignores],
-    [...two, ...quorum('two_node: 1')],
+    [...fencing, ...fenceDevice, ...ignoreQuorum],
+    [...twoNodes, ...quorum('two_node: 1')],
   ],
   'two_node with three nodes': [[], quorum('two_node: 1')],
-  'two nodes and a quorum device': [[], [...two, ...quorum('device {\nmodel: net\n}')]],
-  'two nodes that ignore the quorum': [ignores, two, 'warning pacemaker/quorum-ignored 6'],
+  'two nodes and a quorum device': [[], [...twoNodes, ...quorum('device {\nmodel: net\n}')]],
+  'two nodes that ignore the quorum': [
+    ignoreQuorum,
+    twoNodes,
+    'warning pacemaker/quorum-ignored 6',
+  ],
   'fencing without a device': [fencing, [], 'error pacemaker/no-fence-device 5'],
   'fencing by default': [[/.*stonith-enabled.*/, ''], [], 'error pacemaker/no-fence-device 3'],
   'fencing with a watchdog': [[...fencing, ...property('stonith-watchdog-timeout', '10s')], []],
-  'an address alone': [untied, [], 'error pacemaker/proxy-not-tracked 15'],
+  'an address alone': [noColocation, [], 'error pacemaker/proxy-not-tracked 15'],
   'an address that follows a ping': [
-    [...untied, ...follows('pingd')],
+    [...noColocation, ...follows('pingd')],
     [],
     'error pacemaker/proxy-not-tracked 15',
   ],
-  'an address that follows an attribute': [[...untied, ...follows('proxy-answers')], []],
+  'an address that follows an attribute': [[...noColocation, ...follows('proxy-answers')], []],
   'a group': [
     [
-      ...untied,
+      ...noColocation,
       '<resources>',
       '<resources><group id="g">',
       '<clone id="proxies">',
@@ -90,14 +94,14 @@ const cases: Record<string, [Edits, Edits, ...string[]]> = {
   ],
   'a set': [
     [
-      ...untied,
+      ...noColocation,
       ...constraint(
         '<rsc_colocation><resource_set><resource_ref id="vip"/><resource_ref id="proxies"/></resource_set></rsc_colocation>',
       ),
     ],
     [],
   ],
-  'a proxy of systemd': [
+  'a proxy that is a systemd resource': [
     ['class="ocf" provider="site"', 'class="systemd"'],
     [],
     'error pacemaker/proxy-not-tracked 22',
@@ -124,20 +128,23 @@ const cases: Record<string, [Edits, Edits, ...string[]]> = {
     'error pacemaker/left-behind 12',
     'error pacemaker/left-behind 29',
   ],
-  'the address of a database': [[...untied, ...ignores, 'type="haproxy"', 'type="mysql"'], []],
+  'the address of a database': [
+    [...noColocation, ...ignoreQuorum, 'type="haproxy"', 'type="mysql"'],
+    [],
+  ],
 }
 
-it.each(Object.entries(cases))('%s', (_, [ofCib, ofConf, ...expected]) => {
-  const files = [cib(...ofCib), conf(...ofConf)]
+it.each(Object.entries(cases))('%s', (_, [cibEdits, corosyncEdits, ...expected]) => {
+  const files = [cib(...cibEdits), conf(...corosyncEdits)]
   expect(found(files)).toEqual(expected)
   expect(diagnose(files).unexamined).toEqual([])
 })
 
-it('compares the lists of nodes, and examines only the newest CIB', () => {
+it('compares the lists of nodes, and inspects only the newest CIB', () => {
   const hosts = {
-    a: [conf(), cib(...untied)],
-    b: [conf(...two), cib(...ignores, 'epoch="12"', 'epoch="13"')],
-    c: [conf(), cib(...ignores)],
+    a: [conf(), cib(...noColocation)],
+    b: [conf(...twoNodes), cib(...ignoreQuorum, 'epoch="12"', 'epoch="13"')],
+    c: [conf(), cib(...ignoreQuorum)],
   }
 
   expect(found(hosts)).toEqual([
@@ -146,31 +153,31 @@ it('compares the lists of nodes, and examines only the newest CIB', () => {
   ])
 })
 
-it('examines the address beside a proxy for the API, whatever else the cluster runs', () => {
+it('inspects the address beside a proxy for the API, whatever else the cluster runs', () => {
   const proxy = {
     path: 'haproxy.cfg',
     text: 'listen kube-apiserver\n bind *:6443\n server a 192.0.2.21:6443\n',
   }
 
-  expect(found([cib(...ignores, 'type="haproxy"', 'type="mysql"'), proxy])).toContain(
+  expect(found([cib(...ignoreQuorum, 'type="haproxy"', 'type="mysql"'), proxy])).toContain(
     'warning pacemaker/quorum-ignored 6',
   )
 })
 
 it('has a case for every rule', () => {
   const covered = Object.values(cases).flatMap(([, , ...expected]) =>
-    expected.map((one) => one.split(' ')[1]),
+    expected.map((summary) => summary.split(' ')[1]),
   )
-  const own = rules.map(({ id }) => id).filter((id) => /^(corosync|pacemaker)/.test(id))
+  const ruleIds = rules.map(({ id }) => id).filter((id) => /^(corosync|pacemaker)/.test(id))
 
-  expect(new Set([...covered, 'corosync/nodes-differ'])).toEqual(new Set(own))
+  expect(new Set([...covered, 'corosync/nodes-differ'])).toEqual(new Set(ruleIds))
 })
 
 it.each(['name="passwd" value="hunter 2"', "value='hunter 2' id='p' name='password'"])(
   'does not print %s',
   (pair) => {
     const oneLine = cib(
-      ...ignores,
+      ...ignoreQuorum,
       '</resources>',
       `<primitive class="stonith"><nvpair ${pair}/></primitive></resources>`,
       /\n\s*/g,
@@ -185,7 +192,7 @@ it.each(['name="passwd" value="hunter 2"', "value='hunter 2' id='p' name='passwo
 
 it.each([
   [cib('</nodes>', ''), 'it is not valid XML'],
-  [{ ...cib(...ignores), path: 'cib-7.raw' }, 'earlier version'],
+  [{ ...cib(...ignoreQuorum), path: 'cib-7.raw' }, 'earlier version'],
   [conf('192.0.2.11', '{{ address }}'), 'template'],
   [
     {
@@ -194,7 +201,7 @@ it.each([
     },
     'example of the package',
   ],
-])('names what it does not examine: %#', (file, reason) => {
+])('names what it does not inspect: %#', (file, reason) => {
   expect(diagnose([file])).toMatchObject({
     findings: [],
     unexamined: [{ reason: expect.stringContaining(reason) }],

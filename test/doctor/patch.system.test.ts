@@ -6,10 +6,10 @@ import { asJson, directories, doctor } from './folders.js'
 import { keepalivedConf, sound } from './keepalived-files.js'
 import { sample } from './samples.js'
 
-const directoryWith = directories()
-const edited = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
+const createDirectory = directories()
+const editSample = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
 
-const careless = edited(
+const faultyConfig = editSample(
   '  option redispatch\n',
   '',
   'shutdown-sessions',
@@ -18,7 +18,7 @@ const careless = edited(
   '  timeout client 9s # short',
 )
 
-const repaired = careless
+const repairedConfig = faultyConfig
   .replace('client 9s', 'client 1h')
   .replace('  inter 10s', '')
   .replace(
@@ -26,9 +26,9 @@ const repaired = careless
     'backend apiservers\n  default-server inter 2s fastinter 500ms downinter 1s fall 2\n  option redispatch 1\n  o',
   )
 
-describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([program, ...args]) => {
-  const patched = async (files: Record<string, string>) => {
-    const cwd = directoryWith(files)
+describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([command, ...args]) => {
+  const applyPatch = async (files: Record<string, string>) => {
+    const cwd = createDirectory(files)
     const { out } = await doctor(cwd, '.', '--diff')
 
     const read = () =>
@@ -38,7 +38,7 @@ describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([prog
 
     expect(read()).toEqual(files)
 
-    execFileSync(program, args, { cwd, input: out, stdio: 'pipe' })
+    execFileSync(command, args, { cwd, input: out, stdio: 'pipe' })
     return read()
   }
 
@@ -49,19 +49,21 @@ describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([prog
     ['my "files"/größe.cfg', (text) => text],
     ['map.yaml', (text) => `data:\n  haproxy.cfg: |\n${text.replace(/^(?=.)/gm, '    ')}`],
     ['setup.sh', (text) => `cat <<E\n${text}E`],
-  ])('applies the patch for %s, which keeps its form', async (path, form) => {
-    expect(await patched({ [path]: form(careless) })).toEqual({ [path]: form(repaired) })
+  ])('applies the patch for %s, which keeps its format', async (path, format) => {
+    expect(await applyPatch({ [path]: format(faultyConfig) })).toEqual({
+      [path]: format(repairedConfig),
+    })
   })
 
-  it('applies one patch for several programs', async () => {
-    const after = await patched({
+  it('applies one patch for several components', async () => {
+    const patchedFiles = await applyPatch({
       'etcd.conf':
         'ETCD_LISTEN_PEER_URLS=＂http://10.0.0.1:2380＂ # peers\nETCD_INITIAL_CLUSTER_STATE=＂exist＂\n',
       'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet --config=/a',
       'keepalived.conf': keepalivedConf({ ...sound, globals: ['vrrp_strict'] }),
     })
 
-    expect(after).toEqual({
+    expect(patchedFiles).toEqual({
       'etcd.conf':
         'ETCD_LISTEN_PEER_URLS="http://10.0.0.1:2380"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
       'kubelet.service':
@@ -72,10 +74,10 @@ describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([prog
 })
 
 it('leaves out what is silenced, and names the directory for files outside of this one', async () => {
-  const other = directoryWith({ 'haproxy.cfg': careless })
+  const otherDirectory = createDirectory({ 'haproxy.cfg': faultyConfig })
   const { patch } = await asJson(
-    directoryWith({}),
-    other,
+    createDirectory({}),
+    otherDirectory,
     '--diff',
     '--ignore',
     'haproxy/idle-tiny',
@@ -84,5 +86,5 @@ it('leaves out what is silenced, and names the directory for files outside of th
   expect(patch.text).not.toContain('+  timeout')
 
   execFileSync('patch', ['-p1', '-d', patch.folder], { input: patch.text })
-  expect(readFileSync(join(other, 'haproxy.cfg'), 'utf8')).toContain('option redispatch 1')
+  expect(readFileSync(join(otherDirectory, 'haproxy.cfg'), 'utf8')).toContain('option redispatch 1')
 })

@@ -2,28 +2,28 @@ import { expect, it } from 'vitest'
 import { directories, doctor } from './folders.js'
 import { sample } from './samples.js'
 
-const directoryWith = directories()
-const edited = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
+const createDirectory = directories()
+const editSample = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
 
 it.each([
-  ['no-readiness', 'it begins with a test', edited('  option httpchk GET /readyz\n', '')],
-  ['two-backends', 'it needs your decision', edited(/ {2}server c.*\n/, '')],
+  ['no-readiness', 'it begins with a test', editSample('  option httpchk GET /readyz\n', '')],
+  ['two-backends', 'it needs your decision', editSample(/ {2}server c.*\n/, '')],
   [
     'idle-tiny',
     'its hunk would show a password',
-    edited('  bind :8443', '  timeout client 9s\n  stats auth me:s3cr3t'),
+    editSample('  bind :8443', '  timeout client 9s\n  stats auth me:s3cr3t'),
   ],
   [
     'idle-tiny',
     'its hunk has control characters, or text that is not UTF-8',
-    edited('  bind :8443', '  timeout client 9s # \x1b[2J'),
+    editSample('  bind :8443', '  timeout client 9s # \x1b[2J'),
   ],
   [
     'idle-tiny',
     'a template or a shell changes its line',
-    `cat <<E\n${edited('  bind :8443', '  timeout client 9s # \\$1')}E\n`,
+    `cat <<E\n${editSample('  bind :8443', '  timeout client 9s # \\$1')}E\n`,
   ],
 ])('lists haproxy/%s, because %s', async (rule, reason, text) => {
-  const { out, err } = await doctor(directoryWith({ lb: text }), '.', '--diff')
+  const { out, err } = await doctor(createDirectory({ lb: text }), '.', '--diff')
   expect([out, err]).toEqual(['', expect.stringContaining(`haproxy/${rule}: ${reason}`)])
 })

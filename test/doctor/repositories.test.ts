@@ -5,58 +5,59 @@ import { asJson, directories, doctor } from './folders.js'
 import { keepalivedConf, sound } from './keepalived-files.js'
 import { sample } from './samples.js'
 
-const directoryWith = directories()
-const inDirectory = (files, ...words: string[]) => asJson(directoryWith(files), '.', ...words)
+const createDirectory = directories()
+const diagnoseFiles = (files, ...args: string[]) => asJson(createDirectory(files), '.', ...args)
 
-const found = async (files) =>
-  (await inDirectory(files)).findings.map(
+const summarize = async (files) =>
+  (await diagnoseFiles(files)).findings.map(
     ({ severity, rule, at }) => `${severity} ${rule} ${at.file}:${at.line}`,
   )
 
 const haproxy = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
 /** Its mistake is in line 7. */
-const impatient = haproxy('client 1h', 'client 9s')
-const indented = (text: string, by: string): string => text.replace(/^(?=.)/gm, by)
+const shortTimeoutConfig = haproxy('client 1h', 'client 9s')
+const indent = (text: string, prefix: string): string => text.replace(/^(?=.)/gm, prefix)
 
 describe('a configuration in another file', () => {
   it.each([
     [
       'setup.sh',
       9,
-      `#!/bin/sh\ncat > /etc/haproxy/haproxy.cfg <<'EOF'\n${impatient}EOF\nsystemctl restart haproxy\n`,
+      `#!/bin/sh\ncat > /etc/haproxy/haproxy.cfg <<'EOF'\n${shortTimeoutConfig}EOF\nsystemctl restart haproxy\n`,
     ],
     [
       'tabs.sh',
       8,
-      `sudo tee /etc/haproxy/haproxy.cfg >/dev/null <<-END\n${indented(impatient, '\t')}\tEND\n`,
+      `sudo tee /etc/haproxy/haproxy.cfg >/dev/null <<-END\n${indent(shortTimeoutConfig, '\t')}\tEND\n`,
     ],
     [
       'Vagrantfile',
       9,
-      `inline: <<-SHELL\n  cat <<E >lb.cfg\n${indented(impatient, '  ')}  E\nSHELL\n`,
+      `inline: <<-SHELL\n  cat <<E >lb.cfg\n${indent(shortTimeoutConfig, '  ')}  E\nSHELL\n`,
     ],
     [
       'map.yaml',
       11,
-      `apiVersion: v1\nkind: ConfigMap\ndata:\n  haproxy.cfg: |\n${indented(impatient, '    ')}  other: text\n`,
+      `apiVersion: v1\nkind: ConfigMap\ndata:\n  haproxy.cfg: |\n${indent(shortTimeoutConfig, '    ')}  other: text\n`,
     ],
     [
       'compose.yml',
       11,
-      `services: {}\nconfigs:\n  lb:\n    content: |\n${indented(impatient, '      ')}`,
+      `services: {}\nconfigs:\n  lb:\n    content: |\n${indent(shortTimeoutConfig, '      ')}`,
     ],
-    ['guide.md', 9, `# Balancer\n\`\`\`text\n${impatient}\`\`\`\n`],
+    ['guide.md', 9, `# Balancer\n\`\`\`text\n${shortTimeoutConfig}\`\`\`\n`],
     [
       'windows.md',
       10,
-      `1. Write:\n   ~~~\n   $ cat haproxy.cfg\n${indented(impatient, '   ')}   $ ls\n   ~~~\n`.replaceAll(
+      `1. Write:\n   ~~~\n   $ cat haproxy.cfg\n${indent(shortTimeoutConfig, '   ')}   $ ls\n   ~~~\n`.replaceAll(
         '\n',
         '\r\n',
       ),
     ],
-    ['script.md', 9, `\`\`\`sh\ncat <<EOF > haproxy.cfg\n${impatient}EOF\n\`\`\`\n`],
+    ['script.md', 9, `\`\`\`sh\ncat <<EOF > haproxy.cfg\n${shortTimeoutConfig}EOF\n\`\`\`\n`],
   ])('is found in %s, with the line %i of that file', async (path, line, text) => {
-    const { findings, examined, unexamined } = await inDirectory({ [path]: text })
+    const { findings, examined, unexamined } = await diagnoseFiles({ [path]: text })
+
     expect(findings).toMatchObject([
       {
         rule: 'haproxy/idle-tiny',
@@ -72,40 +73,43 @@ describe('a configuration in another file', () => {
   it('is evaluated with the script that the same file writes', async () => {
     const conf = keepalivedConf({ script: ['script /etc/keepalived/check.sh'] })
     const text = `cat >/etc/keepalived/keepalived.conf <<E\n${conf}E\ncat >/etc/keepalived/check.sh <<E\npidof haproxy\nE\n`
-    expect(await found({ 'lb.sh': text })).toEqual(['error keepalived/process-check lb.sh:7'])
+
+    expect(await summarize({ 'lb.sh': text })).toEqual(['error keepalived/process-check lb.sh:7'])
   })
 
   it('is compared with the other balancer on the same page', async () => {
     const block = (priority: number) =>
       `\`\`\`\n${keepalivedConf({ script: [...sound.script, 'weight -2'] }, priority)}\`\`\`\n`
 
-    const { findings } = await inDirectory({ 'docs/lb.md': block(150) + block(100) })
+    const { findings } = await diagnoseFiles({ 'docs/lb.md': block(150) + block(100) })
     expect(findings[0]).toMatchObject({ rule: 'keepalived/weight-too-small', severity: 'error' })
     expect(findings[0].message).toContain('of line 25 of docs/lb.md.')
   })
 
-  it('has no error of syntax if it may be an excerpt', async () => {
+  it('has no syntax error if it may be an excerpt', async () => {
     const broken = haproxy('mode tcp', 'mode tpc')
     expect(
-      await found({ 'a.md': `\`\`\`\n${broken}\`\`\`\n`, 'b.sh': `cat <<E\n${broken}E\n` }),
+      await summarize({ 'a.md': `\`\`\`\n${broken}\`\`\`\n`, 'b.sh': `cat <<E\n${broken}E\n` }),
     ).toEqual(['error haproxy/broken b.sh:6', 'warning haproxy/broken a.md:6'])
   })
 
   it('is silenced by a comment in the outer file', async () => {
     expect(
-      await found({
-        'a.sh': `# quorate-doctor: ignore haproxy/idle-tiny\ncat <<E\n${impatient}E\n`,
+      await summarize({
+        'a.sh': `# quorate-doctor: ignore haproxy/idle-tiny\ncat <<E\n${shortTimeoutConfig}E\n`,
       }),
     ).toEqual([])
   })
 
   it('has the limits of every file', async () => {
-    const words = Array.from({ length: limits.nesting + 2 }, (_, i) => `E${i}`)
-    const { findings, unexamined } = await inDirectory({
-      'many.sh': `cat <<E\n${impatient}E\n`.repeat(limits.embedded + 1),
-      'deep.sh': [...words.map((word) => `cat <<${word}`), impatient, ...words.toReversed()].join(
-        '\n',
-      ),
+    const delimiters = Array.from({ length: limits.nesting + 2 }, (_, i) => `E${i}`)
+    const { findings, unexamined } = await diagnoseFiles({
+      'many.sh': `cat <<E\n${shortTimeoutConfig}E\n`.repeat(limits.embedded + 1),
+      'deep.sh': [
+        ...delimiters.map((delimiter) => `cat <<${delimiter}`),
+        shortTimeoutConfig,
+        ...delimiters.toReversed(),
+      ].join('\n'),
       'nested.sh': `cat <<E\nvirtual_server a {\n${'b {\n'.repeat(100)}E\n`,
       'open.sh': 'cat <<E\n'.repeat(100_000),
     })
@@ -132,14 +136,15 @@ describe('a template', () => {
     ['a server', '  server c', `${optional('  server a 192.0.2.4:6443 check')}  server c`],
     ['an option of a server', '.3:6443 check', '.3:6443 check{% if spare %} backup{% endif %}'],
   ])('of haproxy is evaluated although it decides %s', async (_, from, to) => {
-    const { findings, examined } = await inDirectory({
-      'haproxy.cfg.j2': impatient.replace(from, to),
+    const { findings, examined } = await diagnoseFiles({
+      'haproxy.cfg.j2': shortTimeoutConfig.replace(from, to),
     })
+
     expect([findings.map(({ rule }) => rule), examined.length]).toEqual([['haproxy/idle-tiny'], 1])
   })
 
-  it('does not count if it hides a part, and that is said first', async () => {
-    const directory = directoryWith({
+  it('does not count if it hides a part, and that is reported first', async () => {
+    const directory = createDirectory({
       'haproxy.cfg.j2': haproxy(
         '  default-server',
         `${optional('  option tcp-check')}  default-server`,
@@ -158,7 +163,7 @@ describe('a template', () => {
     const text = `{# Kubernetes\nneeds it #}\n[Service]\nRestart=always\nExecStart={{ bin }}/etcd \\\n  --listen-client-urls=http://{{ hostvars['a'].ip }}:2379 \\
 ${optional('  --force-new-cluster \\')}  --advertise-client-urls=http://{{ ip }}:2379 \\
   --initial-cluster={% for h in all %}{{ h }}=https://{{ h }}:2380{% endfor %}\n`
-    expect(await found({ 'etcd.service.j2': text })).toEqual([
+    expect(await summarize({ 'etcd.service.j2': text })).toEqual([
       'error etcd/plain-http etcd.service.j2:6',
       'warning etcd/unsafe-data etcd.service.j2:8',
     ])
@@ -167,11 +172,12 @@ ${optional('  --force-new-cluster \\')}  --advertise-client-urls=http://{{ ip }}
   it('of kubeadm lacks a field only if no part is hidden', async () => {
     const start =
       'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: {{ pods }}\n'
-    const hiding = `${start}{% if one %}\n{% else %}\ncontrolPlaneEndpoint: api:6443\n{% endif %}\n`
-    expect(await found({ 'a.yaml.j2': start, 'b.yaml.j2': hiding })).toEqual([
+    const conditionalTemplate = `${start}{% if one %}\n{% else %}\ncontrolPlaneEndpoint: api:6443\n{% endif %}\n`
+
+    expect(await summarize({ 'a.yaml.j2': start, 'b.yaml.j2': conditionalTemplate })).toEqual([
       'error kubeadm/no-endpoint a.yaml.j2:2',
     ])
-    expect(await inDirectory({ 'b.yaml.j2': hiding })).toMatchObject({
+    expect(await diagnoseFiles({ 'b.yaml.j2': conditionalTemplate })).toMatchObject({
       examined: [],
       unexamined: [{ isPartial: true }],
     })
@@ -179,9 +185,11 @@ ${optional('  --force-new-cluster \\')}  --advertise-client-urls=http://{{ ip }}
 })
 
 describe('"No findings"', () => {
-  it('is not said of a proxy without a known backend for the API, which the user can name', async () => {
-    const directory = directoryWith({
-      'haproxy.cfg': impatient.replaceAll('apiservers', 'cluster').replaceAll('6443', '9000'),
+  it('is not printed for a proxy without a known backend for the API, which the user can name', async () => {
+    const directory = createDirectory({
+      'haproxy.cfg': shortTimeoutConfig
+        .replaceAll('apiservers', 'cluster')
+        .replaceAll('6443', '9000'),
     })
     expect(await doctor(directory, '.')).toMatchObject({
       status: 2,
@@ -192,8 +200,8 @@ describe('"No findings"', () => {
     ])
   })
 
-  it('is not said of the unit of a kubelet that a drop-in completes', async () => {
-    const diagnosis = await inDirectory({
+  it('is not printed for the unit of a kubelet that a drop-in completes', async () => {
+    const diagnosis = await diagnoseFiles({
       'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet\nRestart=always\n',
     })
     expect(diagnosis).toMatchObject({
@@ -204,7 +212,7 @@ describe('"No findings"', () => {
   })
 
   it('names other balancers, and counts unrelated files', async () => {
-    const { unexamined, unrelated } = await inDirectory({
+    const { unexamined, unrelated } = await diagnoseFiles({
       Caddyfile: ':443 {\n}\n',
       'envoy.yaml': 'static_resources:\n  clusters: []\n',
       'traefik.toml': '[entryPoints]\n',
@@ -221,20 +229,23 @@ describe('"No findings"', () => {
 })
 
 describe('an error', () => {
-  const small = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '').text
+  const twoMemberUnit = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '').text
 
   it('needs evidence that the file serves Kubernetes, from the nearest directory that has any', async () => {
     const files = {
       'README.md': 'kubeadm',
       'a.md': 'Kubernetes',
       'db/README.md': 'Patroni',
-      'db/etcd.service': small,
+      'db/etcd.service': twoMemberUnit,
     }
 
     expect(
-      await found({ ...files, 'store/etcd.service': small.replaceAll('10.0.0', '10.0.1') }),
+      await summarize({
+        ...files,
+        'store/etcd.service': twoMemberUnit.replaceAll('10.0.0', '10.0.1'),
+      }),
     ).toEqual(['error etcd/quorum store/etcd.service:14', 'warning etcd/quorum db/etcd.service:14'])
-    expect((await inDirectory({ 'etcd.service': small })).findings[0].doubt).toBe(
+    expect((await diagnoseFiles({ 'etcd.service': twoMemberUnit })).findings[0].doubt).toBe(
       'Nothing shows that this file serves Kubernetes.',
     )
   })
@@ -244,33 +255,36 @@ describe('an error', () => {
     ['v1.28/keepalived.conf', 'v1.30/keepalived.conf', 'warning'],
     ['keepalived-master.conf', 'keepalived-backup.conf', 'error'],
     ['lb-1/keepalived.conf', 'lb-2/keepalived.conf', 'error'],
-  ])('needs evidence that %s and %s belong to one cluster: %s', async (one, other, severity) => {
-    const { findings } = await inDirectory({
-      [one]: keepalivedConf(sound),
-      [other]: keepalivedConf(sound).replace('id 51', 'id 52'),
-    })
+  ])(
+    'needs evidence that %s and %s belong to one cluster: %s',
+    async (firstPath, secondPath, severity) => {
+      const { findings } = await diagnoseFiles({
+        [firstPath]: keepalivedConf(sound),
+        [secondPath]: keepalivedConf(sound).replace('id 51', 'id 52'),
+      })
 
-    expect(findings).toMatchObject([{ rule: 'keepalived/peer-mismatch', severity }])
-  })
+      expect(findings).toMatchObject([{ rule: 'keepalived/peer-mismatch', severity }])
+    },
+  )
 
   it('is a warning for a file of kubeadm that may only name a version', async () => {
     const text =
       'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.33.0\n'
-    expect(await found({ 'a.yaml': text })).toEqual(['warning kubeadm/no-endpoint a.yaml:2'])
+    expect(await summarize({ 'a.yaml': text })).toEqual(['warning kubeadm/no-endpoint a.yaml:2'])
   })
 })
 
 describe('in a repository', () => {
   it('a proxy without a virtual IP is a warning', async () => {
     const files = { 'README.md': 'A cluster', 'lb/haproxy.cfg': haproxy(), 'scripts/a.sh': '' }
-    expect(await found(files)).toEqual(['warning keepalived/one-balancer lb/haproxy.cfg:13'])
-    expect(await found({ ...files, 'scripts/a.sh': 'apt install keepalived' })).toEqual([])
+    expect(await summarize(files)).toEqual(['warning keepalived/one-balancer lb/haproxy.cfg:13'])
+    expect(await summarize({ ...files, 'scripts/a.sh': 'apt install keepalived' })).toEqual([])
   })
 
   it('the script of a role is found in its other directory', async () => {
     const conf = keepalivedConf({ script: ['script /etc/keepalived/check.sh'] })
     expect(
-      await found({
+      await summarize({
         'lb/templates/keepalived.conf.j2': conf,
         'lb/files/check.sh': 'pidof haproxy',
       }),
@@ -278,12 +292,12 @@ describe('in a repository', () => {
   })
 })
 
-describe('the habits of guides', () => {
+describe('settings that are common in guides', () => {
   const page = (bind: string, login: string): string =>
     `${haproxy()}listen stats\n  bind ${bind}\n  mode http\n  stats uri /\n  stats auth ${login}\n`
 
-  const rulesIn = async (text: string) =>
-    (await inDirectory({ 'keepalived.conf': text })).findings.map(({ rule }) => rule)
+  const listRules = async (text: string) =>
+    (await diagnoseFiles({ 'keepalived.conf': text })).findings.map(({ rule }) => rule)
 
   it.each([
     [':9000', 'admin:admin123', 1],
@@ -291,33 +305,33 @@ describe('the habits of guides', () => {
     ['127.0.0.1:9000', 'admin:admin', 0],
     [':9000', 'admin:Xq7-pl0vw', 0],
   ])('a statistics page on %s with %s', async (bind, login, count) => {
-    const { findings } = await inDirectory({ 'haproxy.cfg': page(bind, login) })
+    const { findings } = await diagnoseFiles({ 'haproxy.cfg': page(bind, login) })
     expect(findings).toMatchObject(
       Array(count).fill({ rule: 'haproxy/known-password', severity: 'warning' }),
     )
     expect(JSON.stringify(findings)).not.toContain(login)
   })
 
-  it('a holder that takes the address back', async () => {
-    expect(await rulesIn(keepalivedConf({ ...sound, instance: ['state MASTER'] }))).toEqual([
+  it('a holder that preempts the address', async () => {
+    expect(await listRules(keepalivedConf({ ...sound, instance: ['state MASTER'] }))).toEqual([
       'keepalived/takes-back',
     ])
     expect(
-      await rulesIn(keepalivedConf({ ...sound, instance: ['state BACKUP', 'nopreempt'] })),
+      await listRules(keepalivedConf({ ...sound, instance: ['state BACKUP', 'nopreempt'] })),
     ).toEqual([])
   })
 
   it('persistence', async () => {
     const text = virtualServer('SSL_GET {\nconnect_timeout 1\n}')
     expect([
-      await rulesIn(text),
-      await rulesIn(text.replace('\n', '\npersistence_timeout 50\n')),
+      await listRules(text),
+      await listRules(text.replace('\n', '\npersistence_timeout 50\n')),
     ]).toEqual([[], ['keepalived/persistence']])
   })
 })
 
 it('--fail-on warning fails for a warning', async () => {
-  const directory = directoryWith({ 'haproxy.cfg': haproxy('client 1h', 'client 1m') })
+  const directory = createDirectory({ 'haproxy.cfg': haproxy('client 1h', 'client 1m') })
   expect([
     (await doctor(directory, '.')).status,
     (await doctor(directory, '.', '--fail-on', 'warning')).status,

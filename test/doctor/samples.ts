@@ -4,7 +4,10 @@ import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 
 export const fixtures = join(import.meta.dirname, '../fixtures/doctor')
 
-/** A sound file, with replacements in pairs. Each must match. */
+/**
+ * Reads a valid sample file and applies `edits`: pairs of a pattern, which must match, and its
+ * replacement.
+ */
 export const sample = (name: string, ...edits: (string | RegExp)[]) => {
   let text = readFileSync(join(fixtures, name), 'utf8')
   for (let i = 0; i < edits.length; i += 2) {

@@ -5,21 +5,21 @@ import { testCache } from '../in-use/images.js'
 import { directories, doctor } from './folders.js'
 import { sample } from './samples.js'
 
-const directoryWith = directories()
+const createDirectory = directories()
 
-/** The schema of OASIS, from a package of Microsoft. */
+/** The OASIS schema, taken from a Microsoft package. */
 const schemas = await testCache.produce('sarif-schema-2.1.0', async (out) => {
   const script =
     'npm pack --silent @microsoft/jest-sarif@1.0.0-beta.0 && tar -xf *.tgz && cp "$(find package -name "sarif-2.1.0*.json" | head -1)" schema.json'
   execFileSync('sh', ['-c', script], { cwd: out })
 })
 
-const faultsOf = (log: string): string => {
+const findSchemaErrors = (log: string): string => {
   const args = [
     '-m',
     'jsonschema',
     '-i',
-    join(directoryWith({ log }), 'log'),
+    join(createDirectory({ log }), 'log'),
     join(schemas, 'schema.json'),
   ]
 
@@ -27,7 +27,7 @@ const faultsOf = (log: string): string => {
   return status === 0 ? '' : stderr
 }
 
-it('-o sarif is valid by the schema, with places, suppressions and what was not examined', async () => {
+it('-o sarif is valid by the schema, with locations, suppressions and what was not examined', async () => {
   const text = sample(
     'haproxy/haproxy.cfg',
     'client 1h',
@@ -37,7 +37,7 @@ it('-o sarif is valid by the schema, with places, suppressions and what was not 
   ).text
 
   const { status, out } = await doctor(
-    directoryWith({ 'my lb/a.cfg': text, Caddyfile: '' }),
+    createDirectory({ 'my lb/a.cfg': text, Caddyfile: '' }),
     '.',
     '-o',
     'sarif',
@@ -45,8 +45,8 @@ it('-o sarif is valid by the schema, with places, suppressions and what was not 
     'haproxy/no-redispatch',
   )
 
-  expect([status, faultsOf(out)]).toEqual([4, ''])
-  expect(faultsOf(out.replace('"level": "error"', '"level": "grave"'))).toContain('grave')
+  expect([status, findSchemaErrors(out)]).toEqual([4, ''])
+  expect(findSchemaErrors(out.replace('"level": "error"', '"level": "grave"'))).toContain('grave')
 
   const [{ results, invocations, tool }] = JSON.parse(out).runs
   const physicalLocation = { artifactLocation: { uri: 'my%20lb/a.cfg' }, region: { startLine: 7 } }

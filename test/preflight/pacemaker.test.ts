@@ -28,7 +28,7 @@ const cluster: Cluster = {
   machines: [lb, balancer(2), balancer(3), worker],
 }
 
-const factsOf = (text = '') => parseHostFacts(text, 0, 0)
+const parseFacts = (text = '') => parseHostFacts(text, 0, 0)
 
 it('installs Pacemaker only on its balancers, and no keepalived', () => {
   expect(listPackagedBinaries(cluster, lb)).toContain('/usr/sbin/pacemakerd')
@@ -39,7 +39,7 @@ it('installs Pacemaker only on its balancers, and no keepalived', () => {
   ).not.toMatch(/pacemaker|corosync/)
 })
 
-it('opens the port of Corosync only on balancers, and not for pods', () => {
+it('opens the Corosync port only on balancers, and not for pods', () => {
   const machines = '10.99.0.1,10.99.0.2,10.99.0.3,10.99.0.9'
   expect(renderExtraPortsVariable(cluster, lb)).toEqual({
     MORE_PORTS: `"tcp:8403:${machines} udp:5405:${machines}"`,
@@ -57,7 +57,7 @@ it.each([
     [],
   ],
 ])('evaluates a balancer with %j', (text, codes) => {
-  const subject = { cluster, machine: lb, facts: factsOf(text), allowUntestedOs: false }
+  const subject = { cluster, machine: lb, facts: parseFacts(text), allowUntestedOs: false }
   expect([ports, services].flatMap((rule) => rule(subject)).map(({ code }) => code)).toEqual(codes)
 })
 
@@ -65,11 +65,11 @@ it('sends no test packets to a Corosync that runs', async () => {
   const fleet = fakeFleet(cluster.machines, (script) => ({
     stdout: script.includes(' dial ') ? '10.99.0.2:5405/udp blocked' : '',
   }))
-  const added = new Map([
-    ['lb-2', factsOf()],
-    ['lb-3', factsOf('listens-udp 10.99.0.3:5405 corosync')],
+  const newHosts = new Map([
+    ['lb-2', parseFacts()],
+    ['lb-3', parseFacts('listens-udp 10.99.0.3:5405 corosync')],
   ])
-  const failures = await testHostConnections(cluster, fleet, added, new Set(['lb-1']))
+  const failures = await testHostConnections(cluster, fleet, newHosts, new Set(['lb-1']))
 
   expect(failures.map(({ from, to, port }) => `${from} ${to} ${port}`).sort()).toEqual([
     'lb-1 lb-2 5405/udp',
@@ -80,7 +80,7 @@ it('sends no test packets to a Corosync that runs', async () => {
   )
 })
 
-it('installs nothing on a member whose Pacemaker serves its owner', async () => {
+it('installs nothing on a member whose Pacemaker is already in use', async () => {
   const fleet = fakeFleet(cluster.machines, () => ({ stdout: 'other-use a sign\n' }))
   const ctx = { cluster, fleet, facts: async () => ({ reachable: true }) } as unknown as StepContext
   const uploads: string[] = []

@@ -8,17 +8,17 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import { inspectQueues } from '../../src/preflight/queue.js'
 import { stacked } from '../render/clusters.js'
 
-describe('the queue of nftables', () => {
+describe('nftables queue support', () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-queue-'))
   afterAll(() => rmSync(dir, { recursive: true }))
 
   const cluster = { ...stacked(), addons: { networkPolicies: true } }
-  const [first] = nodes(cluster).map(({ name }) => name)
+  const [firstNode] = nodes(cluster).map(({ name }) => name)
 
   // The kernel of the first node rejects a rule with a queue.
   writeFileSync(
     join(dir, 'nft'),
-    `#!/bin/sh\ncase "$MACHINE $*" in '${first} '*queue*) exit 1 ;; esac\n`,
+    `#!/bin/sh\ncase "$MACHINE $*" in '${firstNode} '*queue*) exit 1 ;; esac\n`,
     { mode: 0o755 },
   )
 
@@ -29,12 +29,12 @@ describe('the queue of nftables', () => {
 
   it('is required of each node', async () => {
     expect(await inspectQueues({ cluster, fleet }, [])).toMatchObject([
-      { code: problemCodes['kernel-without-queue'], machine: first },
+      { code: problemCodes['kernel-without-queue'], machine: firstNode },
     ])
   })
 
   it('is not required of a node that is skipped, or without the add-on', async () => {
-    expect(await inspectQueues({ cluster, fleet }, [first])).toEqual([])
+    expect(await inspectQueues({ cluster, fleet }, [firstNode])).toEqual([])
     expect(await inspectQueues({ cluster: stacked(), fleet }, [])).toEqual([])
   })
 })

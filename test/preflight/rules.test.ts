@@ -12,7 +12,7 @@ import { largeDisk } from './large-disk.js'
 const cluster: Cluster = defaultCluster()
 const [lb, , cp] = cluster.machines
 
-const printed = `clock 1700000000000000000
+const scriptOutput = `clock 1700000000000000000
 processor x86_64
 kernel 6.1.0-32-amd64
 os debian 12 Debian GNU/Linux 12 (bookworm)
@@ -32,34 +32,39 @@ latency 1200
 clock 1700000001000000000
 `
 
-const factsOf = (address: string, more = ''): HostFacts =>
+const buildFacts = (address: string, extraLines = ''): HostFacts =>
   parseHostFacts(
-    printed.replace('ADDRESS', address) + largeDisk + more,
+    scriptOutput.replace('ADDRESS', address) + largeDisk + extraLines,
     1_700_000_000_000,
     1_700_000_001_000,
   )
 
-const named = (problems: readonly Problem[]): string[] =>
+const toProblemNames = (problems: readonly Problem[]): string[] =>
   problems.map(({ code, severity }) => {
-    const name = Object.entries(problemCodes).find(([, one]) => one === code)?.[0]
+    const name = Object.entries(problemCodes).find(([, candidate]) => candidate === code)?.[0]
     return severity === 'warning' ? `${name} (warning)` : `${name}`
   })
 
 /** The problems of a control plane with these additional lines or facts. */
-const found = (more: string | Partial<HostFacts>, machine = cp): string[] => {
+const findProblems = (overrides: string | Partial<HostFacts>, machine = cp): string[] => {
   if (!machine) throw new Error('no such machine')
 
   const facts =
-    typeof more === 'string'
-      ? factsOf(machine.address, more)
-      : { ...factsOf(machine.address), ...more }
+    typeof overrides === 'string'
+      ? buildFacts(machine.address, overrides)
+      : { ...buildFacts(machine.address), ...overrides }
 
-  return named(rules.flatMap((rule) => rule({ cluster, machine, facts, allowUntestedOs: false })))
+  return toProblemNames(
+    rules.flatMap((rule) => rule({ cluster, machine, facts, allowUntestedOs: false })),
+  )
 }
 
 it('parses the facts of a host', () => {
   expect(
-    factsOf('10.99.0.21', 'container-of moby\ncontainer-of moby\ndrops inet filter input input\n'),
+    buildFacts(
+      '10.99.0.21',
+      'container-of moby\ncontainer-of moby\ndrops inet filter input input\n',
+    ),
   ).toMatchObject({
     processor: 'amd64',
     os: { id: 'debian', version: '12', name: 'Debian GNU/Linux 12 (bookworm)' },
@@ -75,38 +80,38 @@ it('parses the facts of a host', () => {
   })
 })
 
-it('find no problem on a suitable host', () => {
-  expect(found('')).toEqual([])
-  expect(found('', lb)).toEqual([])
+it('finds no problem on a suitable host', () => {
+  expect(findProblems('')).toEqual([])
+  expect(findProblems('', lb)).toEqual([])
 })
 
 it('measures each disk on which quorate and Kubernetes write', () => {
   /** Mount points with their free space in MiB. */
-  const missing = (disks: Record<string, number>): unknown[] => {
+  const findShortages = (disks: Record<string, number>): unknown[] => {
     if (!cp) throw new Error('no control plane')
 
-    const spaces = Object.keys(diskNeeds).flatMap((folder) => {
-      const mount = disks[folder] === undefined ? '/' : folder
+    const spaces = Object.keys(diskNeeds).flatMap((directory) => {
+      const mount = disks[directory] === undefined ? '/' : directory
       const freeMiB = disks[mount]
       return freeMiB === undefined
         ? []
-        : [{ folder, freeBytes: freeMiB * 1024 ** 2, disk: mount, mount }]
+        : [{ folder: directory, freeBytes: freeMiB * 1024 ** 2, disk: mount, mount }]
     })
 
-    const facts = { ...factsOf(cp.address), spaces }
+    const facts = { ...buildFacts(cp.address), spaces }
     return disk({ cluster, machine: cp, facts, allowUntestedOs: false }).map(({ data }) => data)
   }
 
-  expect(missing({ '/': 4095 })).toEqual([{ folder: '/', freeMiB: 4095, needMiB: 4096 }])
-  expect(missing({ '/': 4096 })).toEqual([])
+  expect(findShortages({ '/': 4095 })).toEqual([{ folder: '/', freeMiB: 4095, needMiB: 4096 }])
+  expect(findShortages({ '/': 4096 })).toEqual([])
   expect(
-    missing({ '/': 4096, '/var/lib/etcd': 300, '/var/log': 300, '/opt/cni/bin': 300 }),
+    findShortages({ '/': 4096, '/var/lib/etcd': 300, '/var/log': 300, '/opt/cni/bin': 300 }),
   ).toEqual([
     { folder: '/var/lib/etcd', freeMiB: 300, needMiB: 1280 },
     { folder: '/var/log', freeMiB: 300, needMiB: 384 },
   ])
   // A disk that could not be measured.
-  expect(missing({})).toHaveLength(Object.keys(diskNeeds).length)
+  expect(findShortages({})).toHaveLength(Object.keys(diskNeeds).length)
 })
 
 const debian = { id: 'debian', version: '12', name: 'Debian' }
@@ -165,22 +170,22 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ containers: { moby: 3 } }, ['containers-running (warning)']],
 ]
 
-it.each(cases)('%j: %j', (facts, problems) => expect(found(facts)).toEqual(problems))
+it.each(cases)('%j: %j', (facts, problems) => expect(findProblems(facts)).toEqual(problems))
 
-it('find a program on the ports of MetalLB only if the cluster has it', () => {
+it('finds a process on the ports of MetalLB only if the cluster has it', () => {
   const worker = cluster.machines.find(
     (machine) => machine.name === 'w-1',
   ) as (typeof cluster.machines)[number]
-  const swarm = factsOf(worker.address, 'listens *:7946 dockerd\n')
+  const swarmFacts = buildFacts(worker.address, 'listens *:7946 dockerd\n')
 
   const check = (loadBalancer: Cluster['loadBalancer']): string[] => {
     const subject = {
       cluster: { ...cluster, ...(loadBalancer ? { loadBalancer } : {}) },
       machine: worker,
-      facts: swarm,
+      facts: swarmFacts,
     }
 
-    return named(rules.flatMap((rule) => rule({ ...subject, allowUntestedOs: false })))
+    return toProblemNames(rules.flatMap((rule) => rule({ ...subject, allowUntestedOs: false })))
   }
 
   expect([check(undefined), check({ addressPool: ['10.99.0.200-10.99.0.210'] })]).toEqual([
@@ -189,48 +194,52 @@ it('find a program on the ports of MetalLB only if the cluster has it', () => {
   ])
 })
 
-it('reject a balancer if its service is in use or its address is on no interface', () => {
+it('rejects a balancer if its service is in use or its address is on no interface', () => {
   const inUse = { activeUnits: ['haproxy.service'], foreignConfigs: ['/etc/haproxy/haproxy.cfg'] }
-  expect(found(inUse, lb)).toEqual(['service-in-use'])
-  expect(found(inUse, cp)).toEqual([])
-  expect(found({ addresses: {} }, lb)).toEqual(['address-on-no-interface'])
+  expect(findProblems(inUse, lb)).toEqual(['service-in-use'])
+  expect(findProblems(inUse, cp)).toEqual([])
+  expect(findProblems({ addresses: {} }, lb)).toEqual(['address-on-no-interface'])
 })
 
-const common = (
+const findCrossHostProblems = (
   change: Record<string, Partial<HostFacts>>,
   failures: FailedConnection[] = [],
 ): [string | undefined, string][] => {
   const facts = new Map(
     cluster.machines.map(
       ({ name, address }) =>
-        [name, { ...factsOf(address), bootId: name, ...change[name] }] as const,
+        [name, { ...buildFacts(address), bootId: name, ...change[name] }] as const,
     ),
   )
 
   const problems = commonRules.flatMap((rule) => rule({ cluster, facts, failures }))
-  return problems.map((problem) => [problem.machine, named([problem])[0] ?? ''])
+  return problems.map((problem) => [problem.machine, toProblemNames([problem])[0] ?? ''])
 }
 
-it('compare hosts', () => {
-  expect(common({})).toEqual([])
-  expect(common({ 'cp-2': { clock: { leastMs: 59_000, mostMs: 61_000 } } })).toEqual([
-    ['cp-2', 'host-clock-wrong'],
-  ])
+it('compares hosts', () => {
+  expect(findCrossHostProblems({})).toEqual([])
+  expect(findCrossHostProblems({ 'cp-2': { clock: { leastMs: 59_000, mostMs: 61_000 } } })).toEqual(
+    [['cp-2', 'host-clock-wrong']],
+  )
   // A slow response does not prove a difference.
-  expect(common({ 'cp-2': { clock: { leastMs: -3000, mostMs: 61_000 } } })).toEqual([])
+  expect(findCrossHostProblems({ 'cp-2': { clock: { leastMs: -3000, mostMs: 61_000 } } })).toEqual(
+    [],
+  )
 
-  const all = Object.fromEntries(
+  const skewedClocks = Object.fromEntries(
     cluster.machines.map(({ name }) => [name, { clock: { leastMs: -90_000, mostMs: -89_000 } }]),
   )
-  expect(common(all)).toEqual([['this computer', 'host-clock-wrong']])
-  expect(common({ 'cp-2': { bootId: 'cp-1' } })).toEqual([['cp-2', 'same-host-twice']])
-  expect(common({ 'cp-2': { bootId: 'cp-1', container: 'lxc' } })).toEqual([])
-  expect(common({ 'w-1': { mtu: { eth0: 1400 } } })).toEqual([
+  expect(findCrossHostProblems(skewedClocks)).toEqual([['this computer', 'host-clock-wrong']])
+  expect(findCrossHostProblems({ 'cp-2': { bootId: 'cp-1' } })).toEqual([
+    ['cp-2', 'same-host-twice'],
+  ])
+  expect(findCrossHostProblems({ 'cp-2': { bootId: 'cp-1', container: 'lxc' } })).toEqual([])
+  expect(findCrossHostProblems({ 'w-1': { mtu: { eth0: 1400 } } })).toEqual([
     ['w-1', 'packet-size-differs (warning)'],
   ])
 })
 
-it('report a host that others cannot reach, unless its own firewall is the reason', () => {
+it('reports a host that others cannot reach, unless its own firewall is the reason', () => {
   const blocked: FailedConnection[] = ['cp-1', 'cp-3'].map((from) => ({
     from,
     to: 'cp-2',
@@ -238,13 +247,15 @@ it('report a host that others cannot reach, unless its own firewall is the reaso
     reason: 'blocked',
   }))
 
-  expect(common({}, blocked)).toEqual([['cp-2', 'host-port-blocked']])
-  expect(common({ 'cp-2': { filters: ['ip filter INPUT input'] } }, blocked)).toEqual([])
-  expect(common({ 'cp-2': { trusted: [] } }, blocked)).toEqual([])
-  expect(common({ 'cp-2': { trusted: ['10.244.0.0/16', '10.99.0.0/24'] } }, blocked)).toEqual([
-    ['cp-2', 'host-port-blocked'],
-  ])
-  expect(common({}, [{ from: 'cp-1', to: 'cp-2', port: 2380, reason: 'stalled' }])).toEqual([
-    ['cp-2', 'large-packets-lost'],
-  ])
+  expect(findCrossHostProblems({}, blocked)).toEqual([['cp-2', 'host-port-blocked']])
+  expect(
+    findCrossHostProblems({ 'cp-2': { filters: ['ip filter INPUT input'] } }, blocked),
+  ).toEqual([])
+  expect(findCrossHostProblems({ 'cp-2': { trusted: [] } }, blocked)).toEqual([])
+  expect(
+    findCrossHostProblems({ 'cp-2': { trusted: ['10.244.0.0/16', '10.99.0.0/24'] } }, blocked),
+  ).toEqual([['cp-2', 'host-port-blocked']])
+  expect(
+    findCrossHostProblems({}, [{ from: 'cp-1', to: 'cp-2', port: 2380, reason: 'stalled' }]),
+  ).toEqual([['cp-2', 'large-packets-lost']])
 })

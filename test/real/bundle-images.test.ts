@@ -38,7 +38,7 @@ it.skipIf(!existsSync(kubeadm))(
       renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true }),
     )
 
-    const asked = execFileSync(
+    const requiredImages = execFileSync(
       kubeadm,
       ['config', 'images', 'list', '--config', join(dir, 'kubeadm.yaml')],
       { encoding: 'utf8' },
@@ -46,7 +46,7 @@ it.skipIf(!existsSync(kubeadm))(
 
     const probe = pins.images.find((image) => image.program === 'agnhost')?.reference
     expect(pins.images.map((image) => image.reference).sort()).toEqual(
-      [...asked.trim().split('\n'), probe].sort(),
+      [...requiredImages.trim().split('\n'), probe].sort(),
     )
   },
 )
@@ -57,7 +57,7 @@ it.skipIf(!bundle).each([
   ['etcd', 'usr/local/bin/etcd'],
   ['coredns', 'coredns'],
   ['kube-scheduler', 'usr/local/bin/kube-scheduler'],
-])('the program in the image of %s reports the version in its tag', (name, path) => {
+])('the binary in the image of %s reports the version in its tag', (name, path) => {
   const { archive } = bundle.images.find(({ reference }) => reference.includes(`/${name}:`))
   const [{ Layers, RepoTags }] = JSON.parse(
     execFileSync('tar', ['-xOf', archive, 'manifest.json'], { encoding: 'utf8' }),
@@ -73,31 +73,33 @@ it.skipIf(!bundle).each([
     path,
   ])
 
-  const [reported] = /\d+\.\d+\.\d+/.exec(
+  const [reportedVersion] = /\d+\.\d+\.\d+/.exec(
     execFileSync(join(dir, path), ['--version'], { encoding: 'utf8' }),
   )
-  expect(RepoTags[0].replace(/^.*:v?/, '').replace(/-0$/, '')).toBe(reported)
+  expect(RepoTags[0].replace(/^.*:v?/, '').replace(/-0$/, '')).toBe(reportedVersion)
 })
 
-const programs = bundle?.binaries
-const { coredns } = programs ?? {}
+const bundleBinaries = bundle?.binaries
+const { coredns } = bundleBinaries ?? {}
 if (!coredns) console.warn('SKIPPED: no coredns in the bundle')
 
 it.skipIf(!coredns)('the CoreDNS of the bundle has every plugin in the Corefile', () => {
-  const has = execFileSync(coredns ?? '', ['-plugins'], { encoding: 'utf8' }).split('\n')
+  const availablePlugins = execFileSync(coredns ?? '', ['-plugins'], { encoding: 'utf8' }).split(
+    '\n',
+  )
   const text = JSON.stringify(corednsObjects(stacked()))
   const [, corefile = ''] = /"Corefile":"((?:[^"\\]|\\.)*)"/.exec(text) ?? []
-  const named = [...corefile.replaceAll('\\n', '\n').matchAll(/^ {4}(\w+)/gm)].map(
+  const usedPlugins = [...corefile.replaceAll('\\n', '\n').matchAll(/^ {4}(\w+)/gm)].map(
     ([, name]) => name,
   )
 
-  expect(named.length).toBeGreaterThan(8)
-  expect(has.map((line) => line.trim().replace(/^dns\./, ''))).toEqual(
-    expect.arrayContaining(named),
+  expect(usedPlugins.length).toBeGreaterThan(8)
+  expect(availablePlugins.map((line) => line.trim().replace(/^dns\./, ''))).toEqual(
+    expect.arrayContaining(usedPlugins),
   )
 })
 
-it.skipIf(!programs)(
+it.skipIf(!bundleBinaries)(
   'the servers do not contain the tracing that keeps unused code in them',
   () => {
     for (const name of [
@@ -107,21 +109,22 @@ it.skipIf(!programs)(
       'kube-proxy',
       'kubelet',
     ]) {
-      expect(readFileSync(programs?.[name] ?? '').includes('golang.org/x/net/trace.'), name).toBe(
-        false,
-      )
+      expect(
+        readFileSync(bundleBinaries?.[name] ?? '').includes('golang.org/x/net/trace.'),
+        name,
+      ).toBe(false)
     }
   },
 )
 
 it.skipIf(!bundle)(
-  'the bundle of the last release gets the new tags, and keeps its programs and other images',
+  'the bundle of the last release gets the new tags, and keeps its binaries and other images',
   async () => {
     const cache = openCache(join(dir, 'cache'))
     mkdirSync(join(cache.root, 'objects'), { recursive: true })
 
     // Its images have other labels, and that of etcd has another tag.
-    const inCache = (path: string, label = basename(dirname(path))): string => {
+    const linkIntoCache = (path: string, label = basename(dirname(path))): string => {
       if (!cache.find(label)) symlinkSync(dirname(path), cache.getPath(label))
       return join(cache.getPath(label), basename(path))
     }
@@ -129,13 +132,13 @@ it.skipIf(!bundle)(
     const images = bundle.images.map((image, i) => ({
       ...image,
       reference: image.reference.replace(/etcd:.*/, 'etcd:3.7.0-0'),
-      archive: inCache(image.archive, `image-${i}`),
+      archive: linkIntoCache(image.archive, `image-${i}`),
     }))
 
     const binaries = Object.fromEntries(
-      Object.entries(bundle.binaries).map(([name, path]) => [name, inCache(path)]),
+      Object.entries(bundle.binaries).map(([name, path]) => [name, linkIntoCache(path)]),
     )
-    const layer = inCache(bundle.layer)
+    const layer = linkIntoCache(bundle.layer)
 
     const previous = {
       ...bundle,
@@ -154,22 +157,23 @@ it.skipIf(!bundle)(
     vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://127.0.0.1:1/debian')
     vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
 
-    const desired = {
+    const options = {
       kubernetesVersion: defaults.kubernetesVersion,
       source: 'auto',
       forLab: false,
       neededBytes: 0,
     } as const
 
-    const { bundle: next, made } = await prepareBundle({
-      ...desired,
+    const { bundle: next, made: builtCount } = await prepareBundle({
+      ...options,
       cache,
       emit: () => {},
     }).finally(() => vi.unstubAllEnvs())
 
-    expect([made, next.digest, next.binaries]).toEqual([2, bundle.digest, binaries])
+    expect([builtCount, next.digest, next.binaries]).toEqual([2, bundle.digest, binaries])
 
-    const contents = ({ images }) => images.map(({ reference, digest }) => `${reference} ${digest}`)
-    expect(contents(next)).toEqual(contents(bundle))
+    const listImages = ({ images }) =>
+      images.map(({ reference, digest }) => `${reference} ${digest}`)
+    expect(listImages(next)).toEqual(listImages(bundle))
   },
 )

@@ -3,8 +3,8 @@ import { packageScript } from '../../src/machine/package-script.js'
 import { parsePackageUpdate } from '../../src/steps/balancer-packages.js'
 import { mayUnshare, runInside } from './inside.js'
 
-/** A package with one program and one configuration file. */
-const spec = (name: string, version: string, program: string) => `Name: ${name}
+/** A package with one binary and one configuration file. */
+const spec = (name: string, version: string, binary: string) => `Name: ${name}
 Version: ${version}
 Release: 1
 Summary: -
@@ -14,15 +14,16 @@ AutoReqProv: no
 %description
 %install
 mkdir -p %{buildroot}/opt/sbin %{buildroot}/etc
-echo 'echo ${version}' > %{buildroot}/opt/sbin/${program}
-echo ${version} > %{buildroot}/etc/${program}.conf
+echo 'echo ${version}' > %{buildroot}/opt/sbin/${binary}
+echo ${version} > %{buildroot}/etc/${binary}.conf
 %files
-%attr(755, root, root) /opt/sbin/${program}
-%config(noreplace) /etc/${program}.conf
+%attr(755, root, root) /opt/sbin/${binary}
+%config(noreplace) /etc/${binary}.conf
 `
 
-const functions = (text: string) => `${packageScript('packages/dnf.sh')}\n${text}`
-const install = (desired: string) => packageScript('install/packages.sh', { desired, archive: '' })
+const withDnfFunctions = (text: string) => `${packageScript('packages/dnf.sh')}\n${text}`
+const install = (groups: string) =>
+  packageScript('install/packages.sh', { wanted: groups, archive: '' })
 const services = 'balancer:/opt/sbin/balancer'
 
 const newer = packageScript('install/newer-packages.sh', {
@@ -40,7 +41,7 @@ const steps = {
   install: install('balancer balancer.service nginx-light\ntracker - conntrack'),
   installed: 'balancer; tracker; cat /var/lib/quorate/before/packages /calls',
   missing: install('encrypter - age'),
-  server: functions('packages_server'),
+  server: withDnfFunctions('packages_server'),
   current: newer,
   publish: 'echo own > /etc/balancer.conf; publish 2',
   newer,
@@ -49,8 +50,8 @@ const steps = {
   updated: 'balancer; tracker; cat /etc/balancer.conf',
   gone: 'kill "$(cat /pid)"',
   stale: newer,
-  leave: functions(
-    'for one in nginx conntrack-tools; do packages_have_edits $one || packages_remove $one; done; rpm -qa --qf "%{NAME}\\n"',
+  leave: withDnfFunctions(
+    'for rpm_name in nginx conntrack-tools; do packages_have_edits $rpm_name || packages_remove $rpm_name; done; rpm -qa --qf "%{NAME}\\n"',
   ),
 }
 
@@ -89,14 +90,14 @@ for step in ${Object.keys(steps).join(' ')}; do echo "== $step"; bash --posix /s
       { timeoutMs: 580_000 },
     )
 
-    const said = Object.fromEntries(
+    const outputByStep = Object.fromEntries(
       [...output.matchAll(/^== (\w+)\n([\s\S]*?^exit \d+)/gm)].map(([, name, text]) => [
         name,
         text,
       ]),
     )
 
-    expect(said, output).toMatchObject({
+    expect(outputByStep, output).toMatchObject({
       install: expect.stringMatching(/exit 0$/),
       installed:
         '1\n1\nbalancer.service nginx\n- conntrack-tools\nmask --quiet balancer.service\nunmask --quiet balancer.service\ndisable --quiet balancer.service\nexit 0',
@@ -108,7 +109,7 @@ for step in ${Object.keys(steps).join(' ')}; do echo "== $step"; bash --posix /s
       stale: expect.stringMatching(/^Stale\n[\s\S]*exit 0$/),
       leave: 'nginx\nexit 0',
     })
-    expect(parsePackageUpdate(said.newer)).toEqual({
+    expect(parsePackageUpdate(outputByStep.newer)).toEqual({
       packages: [{ name: 'nginx', from: '1-1', to: '2-1' }],
       unfinished: [],
       stale: false,

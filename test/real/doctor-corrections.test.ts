@@ -23,7 +23,7 @@ const settings = {
 const { root } = await findPrograms()
 
 /** A text with one of the alternatives of each `«a|b»`. Lines that become empty are left out. */
-const variantsOf = (pattern: string) =>
+const arbitraryVariant = (pattern: string) =>
   fc
     .tuple(
       ...pattern
@@ -115,8 +115,8 @@ Description=Kubernetes
 «Restart=no|Restart=on-success\nRestartSec=5|»
 `
 
-const directoryWith = directories()
-const keys = directoryWith({})
+const createDirectory = directories()
+const mountedDirectory = createDirectory({})
 
 const newKey =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=etcd -keyout server.key -out server.crt'
@@ -128,19 +128,19 @@ execFileSync(
     `openssl ${newKey} && cp server.crt ca.crt && cp ${etcdBinary()} etcd && ln -s etcd kube-scheduler`,
   ],
   {
-    cwd: keys,
+    cwd: mountedDirectory,
     stdio: 'pipe',
   },
 )
 
 /**
- * etcd has no test of its settings, so it runs until it serves. The user has made the certificates
- * that a correction asks for.
+ * etcd cannot validate its settings without starting, so this runs it until it serves. The
+ * certificates that a correction asks the user for already exist.
  */
 const runEtcd = `mkdir -p /etc/etcd; ln -s /programs /etc/etcd/pki; set -a; . /etcd.conf; /programs/etcd >/log 2>&1 &
 until grep -q 'ready to serve client requests' /log; do kill -0 $! || { cat /log; exit 1; }; sleep 0.1; done`
 
-const programs = [
+const configs = [
   {
     name: 'haproxy.cfg',
     pattern: haproxy,
@@ -159,39 +159,47 @@ const programs = [
 describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
   'with all corrections',
   () => {
-    it.each(programs)(
+    it.each(configs)(
       '$name is still accepted, has no new finding, and is otherwise unchanged',
       async ({ name, pattern, argv }) => {
         const run = (text: string) =>
-          runInside(root, { [`/${name}`]: text }, argv, { programs: keys })
+          runInside(root, { [`/${name}`]: text }, argv, { programs: mountedDirectory })
 
-        const findingsOf = (text: string) => diagnose([{ path: name, text }]).findings
-        let changed = 0
-        const property = fc.asyncProperty(variantsOf(pattern), async (text) => {
+        const listFindings = (text: string) => diagnose([{ path: name, text }]).findings
+        let changedCount = 0
+        const property = fc.asyncProperty(arbitraryVariant(pattern), async (text) => {
           fc.pre((await run(text)).exit === 0)
-          const before = findingsOf(text)
-          const after = corrected(text, ...before.map(({ correction }) => correction)).replace(
-            /ADDRESS-(\d)/g,
-            '192.0.2.10$1',
-          )
-          if (after !== text) changed++
+          const findings = listFindings(text)
+          const correctedText = corrected(
+            text,
+            ...findings.map(({ correction }) => correction),
+          ).replace(/ADDRESS-(\d)/g, '192.0.2.10$1')
+          if (correctedText !== text) changedCount++
 
-          expect(await run(after), after).toMatchObject({ exit: 0 })
+          expect(await run(correctedText), correctedText).toMatchObject({ exit: 0 })
 
-          const known = before.map(({ rule }) => rule)
+          const originalRules = findings.map(({ rule }) => rule)
           expect(
-            findingsOf(after).filter(({ rule }) => !known.includes(rule)),
-            after,
+            listFindings(correctedText).filter(({ rule }) => !originalRules.includes(rule)),
+            correctedText,
           ).toEqual([])
 
-          const steps = before.flatMap(({ correction }) => parseCorrection(correction, name).steps)
-          const named = steps.filter(({ verb }) => !verb.startsWith('Add')).map(({ at }) => at.line)
-          const others = text.split(/(?<=\n)/).filter((_, index) => !named.includes(index + 1))
-          expect(diffLines(others.join(''), after).filter(({ removed }) => removed)).toEqual([])
+          const steps = findings.flatMap(
+            ({ correction }) => parseCorrection(correction, name).steps,
+          )
+          const editedLines = steps
+            .filter(({ verb }) => !verb.startsWith('Add'))
+            .map(({ at }) => at.line)
+          const untouchedLines = text
+            .split(/(?<=\n)/)
+            .filter((_, index) => !editedLines.includes(index + 1))
+          expect(
+            diffLines(untouchedLines.join(''), correctedText).filter(({ removed }) => removed),
+          ).toEqual([])
         })
 
         await fc.assert(property, settings)
-        expect(changed).toBeGreaterThan(settings.numRuns / 2)
+        expect(changedCount).toBeGreaterThan(settings.numRuns / 2)
       },
     )
   },

@@ -24,7 +24,7 @@ const check = (text: string) =>
     '/keepalived.conf',
   ])
 
-const good = keepalivedConf(sound)
+const validConfig = keepalivedConf(sound)
 
 describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
   'doctor and the real keepalived',
@@ -49,10 +49,10 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
       const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
       expect(findings).toHaveLength(5)
 
-      for (const order of [(all) => all, (all) => all.toReversed()]) {
-        const after = correctedPair(pairOf(parts), order)
-        expect(await check(after[0])).toEqual({ exit: 0, output: '' })
-        expect(findingsOfPair(after)).toEqual([])
+      for (const order of [(list) => list, (list) => list.toReversed()]) {
+        const correctedConfigs = correctedPair(pairOf(parts), order)
+        expect(await check(correctedConfigs[0])).toEqual({ exit: 0, output: '' })
+        expect(findingsOfPair(correctedConfigs)).toEqual([])
       }
     })
 
@@ -67,18 +67,38 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
     })
 
     it.each([
-      ['CRLF', good.replaceAll('\n', '\r\n'), undefined, /^$/],
-      ['blocks on one line', good.replace(/\{\n\s+(proxy|10\S+)\n\s+\}/g, '{$1}'), undefined, /^$/],
-      ['comments', good.replace('priority 101', "priority 101! it's {\n# }"), undefined, /^$/],
+      ['CRLF', validConfig.replaceAll('\n', '\r\n'), undefined, /^$/],
       [
-        'definitions',
-        `$N=5\n$ID=virtual_router_id $${'{N}'}1\n${good.replace('virtual_router_id 51', '@^other $ID')}`,
+        'blocks on one line',
+        validConfig.replace(/\{\n\s+(proxy|10\S+)\n\s+\}/g, '{$1}'),
         undefined,
         /^$/,
       ],
-      ['a semicolon', good.replace('id 51', 'id 51;'), 'broken', /virtual router id must be set/],
-      ['no interface', good.replace('interface host0', ''), 'broken', /Unknown interface/],
-      ['an open block', good.replace('fall 2\n}', ''), 'broken', /Unknown keyword 'vrrp_instance'/],
+      [
+        'comments',
+        validConfig.replace('priority 101', "priority 101! it's {\n# }"),
+        undefined,
+        /^$/,
+      ],
+      [
+        'definitions',
+        `$N=5\n$ID=virtual_router_id $${'{N}'}1\n${validConfig.replace('virtual_router_id 51', '@^other $ID')}`,
+        undefined,
+        /^$/,
+      ],
+      [
+        'a semicolon',
+        validConfig.replace('id 51', 'id 51;'),
+        'broken',
+        /virtual router id must be set/,
+      ],
+      ['no interface', validConfig.replace('interface host0', ''), 'broken', /Unknown interface/],
+      [
+        'an open block',
+        validConfig.replace('fall 2\n}', ''),
+        'broken',
+        /Unknown keyword 'vrrp_instance'/,
+      ],
       [
         'a late script',
         `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}\n`,
@@ -87,7 +107,7 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
       ],
       [
         'priority 255',
-        good.replace('101', '255').replace('fall 2', 'weight 2'),
+        validConfig.replace('101', '255').replace('fall 2', 'weight 2'),
         'owner-priority',
         /ignoring tracked script/,
       ],

@@ -8,16 +8,16 @@ import { mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
 const { root, bin } = await findPrograms()
-const allowed = mayUnshare() && bin !== undefined
+const canRun = mayUnshare() && bin !== undefined
 
-if (!allowed) {
+if (!canRun) {
   console.warn('SKIPPED: importing images needs root on Linux, and containerd in the bundle')
 }
 
 const reference = 'registry.k8s.io/kube-apiserver:v1.0.0'
 
 /** A tiny image, as base64. */
-const archive = async (): Promise<string> => {
+const buildArchive = async (): Promise<string> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-import-'))
   try {
     const path = join(dir, 'image.tar')
@@ -32,7 +32,7 @@ const archive = async (): Promise<string> => {
   }
 }
 
-it.skipIf(!allowed)(
+it.skipIf(!canRun)(
   'an image stays pinned until neither its cluster nor a hosted one uses it',
   async () => {
     const script = (owner: string, pinned: string, archives = ''): string =>
@@ -49,7 +49,7 @@ disabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime
 `
 
     const files = {
-      '/image': await archive(),
+      '/image': await buildArchive(),
       '/containerd.toml': config,
       '/usr/local/bin/systemctl': '#!/bin/sh\n',
       '/1': script('quorate', reference, '/run/image.tar'),
@@ -70,11 +70,16 @@ for step in 1 2 3 4; do sh /$step || exit; echo "$step $(ctr --namespace k8s.io 
     })
     expect(exit, output).toBe(0)
 
-    const seen = output
+    const labelsByStep = output
       .split('\n')
       .map((line) => (line.match(/(quorate[a-z-]*|pinned)=\w+/g) ?? []).sort())
     const [host, guest, pinned] = ['quorate=bundle', 'quorate-t-guest=bundle', 'pinned=pinned']
 
-    expect(seen.slice(0, 4)).toEqual([[pinned, host], [pinned, guest, host], [pinned, guest], []])
+    expect(labelsByStep.slice(0, 4)).toEqual([
+      [pinned, host],
+      [pinned, guest, host],
+      [pinned, guest],
+      [],
+    ])
   },
 )

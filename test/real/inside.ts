@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 
 /**
- * Runs published programs with rendered files and leaves no trace: mounts, writes and the network
+ * Runs real binaries with rendered files and leaves no trace: mounts, writes and the network
  * are in temporary namespaces.
  */
 
@@ -16,12 +16,12 @@ export interface Ran {
 
 export const hasProgram = (root: string, path: string): boolean => existsSync(join(root, path))
 
-const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`
+const quote = (arg: string): string => `'${arg.replaceAll("'", "'\\''")}'`
 
 /**
  * Runs `argv` in a root file system (`/` is this computer's own) with `files` at their real paths.
  * An overlay in memory takes all writes. There is one interface, host0, with the given address.
- * `programs` is a directory of this computer that is mounted at /programs.
+ * `programs` is a local directory that is mounted at /programs.
  */
 export const runInside = async (
   root: string,
@@ -55,7 +55,7 @@ exec chroot memory/root ${argv.map(quote).join(' ')}
 `
 
     writeFileSync(join(scratch, 'run'), script)
-    return await new Promise<Ran>((done) => {
+    return await new Promise<Ran>((resolve) => {
       execFile(
         'unshare',
         [
@@ -71,7 +71,7 @@ exec chroot memory/root ${argv.map(quote).join(' ')}
         ],
         { timeout: options.timeoutMs ?? 30_000, killSignal: 'SIGKILL' },
         (error, stdout, stderr) =>
-          done({ exit: error ? Number(error.code ?? -1) : 0, output: stdout + stderr }),
+          resolve({ exit: error ? Number(error.code ?? -1) : 0, output: stdout + stderr }),
       )
     })
   } finally {

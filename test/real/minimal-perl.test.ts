@@ -7,15 +7,16 @@ import { mayUnshare, runInside } from './inside.js'
 
 const rootfs = (await findBundle({ kubernetesVersion: defaults.kubernetesVersion }))?.rootfs
 
-const programs = readdirSync(packageFile('guest'), { recursive: true, encoding: 'utf8' }).filter(
+const perlScripts = readdirSync(packageFile('guest'), { recursive: true, encoding: 'utf8' }).filter(
   (path) => path.endsWith('.pl'),
 )
 
 it.skipIf(!rootfs || !mayUnshare())(
-  'every Perl program needs only the modules of a minimal Debian',
+  'every Perl script needs only the modules of a minimal Debian',
   async () => {
-    const files = Object.fromEntries(programs.map((path) => [`/guest/${path}`, guestFile(path)]))
+    const files = Object.fromEntries(perlScripts.map((path) => [`/guest/${path}`, guestFile(path)]))
     const script = `rm -r /usr/lib/*/perl /usr/share/perl; for file in ${Object.keys(files).join(' ')}; do perl -c $file; done 2>&1 | grep -v 'syntax OK'; perl /guest/preflight/latency.pl /tmp`
+
     expect((await runInside(rootfs, files, ['/bin/sh', '-c', script])).output).toMatch(
       /^latency [1-9]\d*\n$/,
     )

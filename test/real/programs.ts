@@ -11,8 +11,8 @@ export interface Programs {
 }
 
 /**
- * Finds the published programs: in the bundle, which the runner builds before these tests, or at
- * the paths in two variables. Tests without their program are skipped with a message.
+ * Finds the real binaries: in the bundle, which the runner builds before these tests, or at
+ * the paths in two environment variables. Tests whose binary is missing are skipped with a message.
  */
 export const findPrograms = async (): Promise<Programs> => {
   const bin = process.env.QUORATE_TEST_PROGRAMS

@@ -18,8 +18,8 @@ const directory = directories()
 const hosts = ['private.test', 'token.test', 'open.test', 'mirror.test']
 
 /**
- * Gives a token to those with the login, and writes down what the registry on port 5003 is sent.
- * That one has no image.
+ * A token server (port 5004) for clients with the login, and an empty registry (port 5003) that
+ * logs the credentials it receives.
  */
 const helpers = `const fs = require('fs'), tls = { cert: fs.readFileSync('/srv/tls.crt'), key: fs.readFileSync('/srv/tls.key') }
 const { header, token } = require('/srv/token.json')
@@ -47,7 +47,7 @@ http {
   server { listen 5008 ssl; access_log /run/store.log logins; location / { proxy_pass http://127.0.0.1:5002; } }
 }`
 
-let servers: Record<string, string> = {}
+let serverFiles: Record<string, string> = {}
 let ca: Pick<Cluster, 'localFiles'> = {}
 
 beforeAll(async () => {
@@ -58,10 +58,10 @@ beforeAll(async () => {
   const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
   const x5c = [new X509Certificate(files['tls.crt']).raw.toString('base64')]
   const access = [{ type: 'repository', name: 'web', actions: ['pull'] }]
-  const checks = `${encode({ alg: 'RS256', typ: 'JWT', x5c })}.${encode({ iss: 'test', aud: 'test', exp: 2 ** 32, access })}`
-  const token = `${checks}.${sign('sha256', Buffer.from(checks), createPrivateKey(files['tls.key'])).toString('base64url')}`
+  const signingInput = `${encode({ alg: 'RS256', typ: 'JWT', x5c })}.${encode({ iss: 'test', aud: 'test', exp: 2 ** 32, access })}`
+  const token = `${signingInput}.${sign('sha256', Buffer.from(signingInput), createPrivateKey(files['tls.key'])).toString('base64url')}`
 
-  const tokens = {
+  const tokenAuth = {
     realm: 'https://token.test:5004/',
     service: 'test',
     issuer: 'test',
@@ -69,7 +69,7 @@ beforeAll(async () => {
   }
 
   ca = { localFiles: { '/ca.pem': String(files['tls.crt']) } }
-  servers = {
+  serverFiles = {
     ...Object.fromEntries(
       Object.entries(files).map(([name, content]) => [
         `/srv/${name}`,
@@ -77,7 +77,7 @@ beforeAll(async () => {
       ]),
     ),
     '/srv/5000.json': registryConfig(':5000'),
-    '/srv/5001.json': registryConfig(':5001', { token: tokens }),
+    '/srv/5001.json': registryConfig(':5001', { token: tokenAuth }),
     '/srv/5002.json': registryConfig(':5002', {}, { tls: {} }),
     '/srv/token.json': JSON.stringify({
       header: `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`,
@@ -92,13 +92,13 @@ beforeAll(async () => {
 })
 
 /**
- * Starts containerd as its unit does on a host, in a network of its own. `pull IMAGE` asks it as
+ * Starts containerd as its unit does on a host, in a network of its own. `pull IMAGE` calls it as
  * the kubelet does.
  */
-const onHost = async (
+const runOnHost = async (
   settings: Partial<Cluster>,
   steps: string,
-  owner: Record<string, string> = {},
+  userFiles: Record<string, string> = {},
   lab = false,
 ): Promise<string[]> => {
   vi.stubEnv('REGISTRY_PASSWORD', login.password)
@@ -113,7 +113,7 @@ const onHost = async (
 
   vi.unstubAllEnvs()
   const unit = files['/etc/systemd/system/containerd.service']
-  const lines = (key: string) =>
+  const listUnitValues = (key: string) =>
     [...unit.matchAll(new RegExp(`^${key}=-?(.*)`, 'gm'))].map(([, value]) => value)
 
   const script = `export PATH=/programs:$PATH; unset REGISTRY_AUTH_FILE $(env | grep -io '^[a-z]*_proxy')
@@ -121,8 +121,8 @@ mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd /run/quorate-containerd;
 ln -sf /programs/containerd /usr/local/bin/containerd; base64 -d /srv/data.tar | tar -x -C /srv
 { for port in 5000 5001 5002; do docker-registry serve /srv/$port.json & done
   ${process.execPath} /srv/helpers.cjs & tinyproxy -d -c /srv/tinyproxy.conf & } >/run/servers.log 2>&1
-{ ${['true', ...lines('ExecStartPre')].join(' && ')}; } 2>/run/log || { cat /run/log; exit; }
-(set -a; ${lines('EnvironmentFile').map((path) => `. ${path};`)} exec ${lines('ExecStart')}) >/run/log 2>&1 &
+{ ${['true', ...listUnitValues('ExecStartPre')].join(' && ')}; } 2>/run/log || { cat /run/log; exit; }
+(set -a; ${listUnitValues('EnvironmentFile').map((path) => `. ${path};`)} exec ${listUnitValues('ExecStart')}) >/run/log 2>&1 &
 until ctr version >/dev/null 2>&1; do kill -0 $! 2>/dev/null || { grep ^containerd: /run/log; exit; }; sleep 0.1; done
 for port in 3128 5000 5001 5002 5003 5004; do until ss -Hltn "sport = $port" | grep -q .; do sleep 0.1; done; done
 pull() {
@@ -135,7 +135,7 @@ ${steps}`
 
   const { output } = await runInside(
     '/',
-    { ...servers, ...files, ...owner },
+    { ...serverFiles, ...files, ...userFiles },
     ['/bin/sh', '-c', script],
     { programs: bin ?? '' },
   )
@@ -143,13 +143,17 @@ ${steps}`
   return output.trim().split(/\r?\n/)
 }
 
-const own = { caFile: '/ca.pem', username: login.username, password: { env: 'REGISTRY_PASSWORD' } }
+const credentials = {
+  caFile: '/ca.pem',
+  username: login.username,
+  password: { env: 'REGISTRY_PASSWORD' },
+}
 
 describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
   it('pulls with the login and the CA of each host, and gives no login to another', async () => {
     const registries = {
-      'private.test:5000': { ...own, mirrors: ['https://mirror.test:5003'] },
-      'token.test:5001': own,
+      'private.test:5000': { ...credentials, mirrors: ['https://mirror.test:5003'] },
+      'token.test:5001': credentials,
       'mirror.test:5003': { caFile: '/ca.pem' },
       'mirror.test:5000': { caFile: '/ca.pem' },
       'open.test:5002': { plainHttp: true },
@@ -164,7 +168,7 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     ].map((host) => `${host}/web:1`)
 
     expect(
-      await onHost(
+      await runOnHost(
         { registries },
         `${images.map((image) => `pull ${image}`).join('; ')}; sort -u /run/empty.log`,
       ),
@@ -183,18 +187,18 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     ['passwords', 'private.test:5006'],
   ])('pulls from a registry with %s behind nginx, also as a mirror', async (_, host) => {
     const registries = {
-      [host]: own,
+      [host]: credentials,
       'any.test': { mirrors: [`https://${host}`], fallback: false },
     }
 
     expect(
-      await onHost({ registries }, `${startNginx}; pull ${host}/web:1; pull any.test/web:1`),
+      await runOnHost({ registries }, `${startNginx}; pull ${host}/web:1; pull any.test/web:1`),
     ).toEqual([`pulled ${host}/web:1`, 'pulled any.test/web:1'])
   })
 
   it('follows a redirect to another host without the login or the token', async () => {
     const steps = `${startNginx}; pull token.test:5007/web:1; sort -u /run/store.log`
-    expect(await onHost({ registries: { 'token.test:5007': own } }, steps)).toEqual([
+    expect(await runOnHost({ registries: { 'token.test:5007': credentials } }, steps)).toEqual([
       'pulled token.test:5007/web:1',
       'open.test [-]',
     ])
@@ -203,7 +207,7 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
   it('uses mirrors with their own logins, and no registry without fallback', async () => {
     const registries = {
       '*': { mirrors: ['https://private.test:5000/'], fallback: false, caFile: '/ca.pem' },
-      'private.test:5000': { username: own.username, password: own.password },
+      'private.test:5000': { username: credentials.username, password: credentials.password },
       'harbor.test': {
         mirrors: ['https://mirror.test:5003', 'https://private.test:5000/v2/project'],
         fallback: false,
@@ -213,7 +217,7 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
 
     const steps =
       'pull any.test/web:1; pull private.test:5000/web:1; pull harbor.test/db:1; pull open.test:5002/web:1; sort -u /run/empty.log'
-    expect(await onHost({ registries }, steps)).toEqual([
+    expect(await runOnHost({ registries }, steps)).toEqual([
       ...['pulled any.test/web:1', 'pulled private.test:5000/web:1', 'pulled harbor.test/db:1'],
       expect.stringContaining('no basic auth credentials'),
       'no login',
@@ -230,16 +234,18 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
       },
     ],
   ])(
-    "keeps the owner's registries in %s, and reads changes without a restart",
+    "keeps the user's registries in %s, and reads changes without a restart",
     async (dir, config) => {
-      const owner = {
+      const userFiles = {
         ...config,
         [`${dir}/mine.test/hosts.toml`]: "server = 'http://open.test:5002'\n",
       }
       const steps =
         'pull mine.test/web:1; pull private.test:5000/web:1; rm -r /etc/quorate/registries/private*; pull private.test:5000/web:1'
 
-      expect(await onHost({ registries: { 'private.test:5000': own } }, steps, owner)).toEqual([
+      expect(
+        await runOnHost({ registries: { 'private.test:5000': credentials } }, steps, userFiles),
+      ).toEqual([
         'pulled mine.test/web:1',
         'pulled private.test:5000/web:1',
         expect.stringContaining('unknown authority'),
@@ -247,25 +253,25 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     },
   )
 
-  it('without spec.registries, reads /etc/containerd/certs.d only if the owner names that directory', async () => {
-    const owner = {
+  it('without spec.registries, reads /etc/containerd/certs.d only if the user names that directory', async () => {
+    const userFiles = {
       '/etc/containerd/certs.d/open.test:5002/hosts.toml': "server = 'http://open.test:5002'\n",
     }
     const config =
       "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n"
     const steps = 'pull open.test:5002/web:1'
 
-    expect(await onHost({}, steps, owner)).toEqual([
+    expect(await runOnHost({}, steps, userFiles)).toEqual([
       expect.stringContaining('HTTP response to HTTPS client'),
     ])
-    expect(await onHost({}, steps, { ...owner, '/etc/containerd/config.toml': config })).toEqual([
-      'pulled open.test:5002/web:1',
-    ])
+    expect(
+      await runOnHost({}, steps, { ...userFiles, '/etc/containerd/config.toml': config }),
+    ).toEqual(['pulled open.test:5002/web:1'])
   })
 
   it('pulls through the proxy, except from machines and from the hosts in noProxy', async () => {
     const registries = {
-      'private.test:5000': own,
+      'private.test:5000': credentials,
       'open.test:5002': { plainHttp: true },
       '10.99.0.11:5002': { plainHttp: true },
     }
@@ -279,7 +285,7 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
 
     const images = Object.keys(registries).map((host) => `${host}/web:1`)
     const steps = `${images.map((image) => `pull ${image}`).join('; ')}; sed -n 's/.*Request ([^)]*): //p' /run/proxy.log | sort -u`
-    expect(await onHost({ registries, proxy }, steps)).toEqual([
+    expect(await runOnHost({ registries, proxy }, steps)).toEqual([
       ...images.map((image) => `pulled ${image}`),
       'CONNECT private.test:5000 HTTP/1.1',
     ])
@@ -295,12 +301,12 @@ it.skipIf(!mayUnshare() || !bin)(
     }
     const steps =
       'ip address add 10.99.0.254/32 dev host0; pull near.test/web:1; pull open.test:5002/web:1; pull other.test/web:1'
-    const asked = expect.stringContaining('http://10.99.0.254:5000/demo/v2/web/')
+    const labMirrorError = expect.stringContaining('http://10.99.0.254:5000/demo/v2/web/')
 
-    expect(await onHost({ registries }, steps, {}, true)).toEqual([
+    expect(await runOnHost({ registries }, steps, {}, true)).toEqual([
       'pulled near.test/web:1',
-      asked,
-      asked,
+      labMirrorError,
+      labMirrorError,
     ])
   },
 )
@@ -308,15 +314,17 @@ it.skipIf(!mayUnshare() || !bin)(
 it.skipIf(!mayUnshare())(
   'a machine lists the files of registries, and removes them with their records and directories',
   async () => {
-    const [gone, stays] = [
+    const [removedFile, keptFile] = [
       '/etc/quorate/registries/a.test/hosts.toml',
       '/etc/quorate/registries/b.test/hosts.toml',
     ]
 
     const files = {
-      ...Object.fromEntries([gone, stays, recordPath(gone)].map((path) => [path, 'text'])),
+      ...Object.fromEntries(
+        [removedFile, keptFile, recordPath(removedFile)].map((path) => [path, 'text']),
+      ),
       '/remove': guestScript('steps/remove-unused-files.sh', {
-        files: gone,
+        files: removedFile,
         folders: pullDirectories.join('\n'),
       }),
       '/facts': buildMachineScript({ files: [], directories: pullDirectories, units: [] }),
@@ -326,7 +334,7 @@ it.skipIf(!mayUnshare())(
       'sh /remove && sh /facts | grep -o "/etc/quorate.*"; ls /etc/quorate/registries /var/lib/quorate/written/etc/quorate | xargs'
     const { output } = await runInside('/', files, ['/bin/sh', '-c', script])
     expect(output).toBe(
-      `${stays}\n/etc/quorate/registries: b.test /var/lib/quorate/written/etc/quorate:\n`,
+      `${keptFile}\n/etc/quorate/registries: b.test /var/lib/quorate/written/etc/quorate:\n`,
     )
   },
 )
@@ -346,7 +354,7 @@ it.skipIf(!mayUnshare())(
   },
 )
 
-describe.skipIf(!mayUnshare())('further ports', () => {
+describe.skipIf(!mayUnshare())('extra ports', () => {
   const ports = [
     { port: 8001 },
     { port: '8002-8003', from: ['0.0.0.0/0'] },
@@ -355,15 +363,15 @@ describe.skipIf(!mayUnshare())('further ports', () => {
     { port: 8006, protocol: 'udp' },
   ]
 
-  const filesOf = (cluster: Cluster, prefix: string) =>
+  const renderFiles = (cluster: Cluster, prefix: string) =>
     networkFiles(cluster, named(cluster, 'w-1'), podCidrOf).map(({ path, content }) => [
       `${prefix}${path}`,
       String(content),
     ])
 
   const files = Object.fromEntries([
-    ...filesOf(stacked({ firewall: { ports } }), '/with'),
-    ...filesOf(stacked(), '/without'),
+    ...renderFiles(stacked({ firewall: { ports } }), '/with'),
+    ...renderFiles(stacked(), '/without'),
   ])
 
   it.each([
@@ -375,7 +383,7 @@ describe.skipIf(!mayUnshare())('further ports', () => {
       'nftables',
       "nft 'table inet own { chain input { type filter hook input priority 0; tcp dport 8003 accept; tcp dport 8000-8009 reject with tcp reset; }; }'",
     ],
-  ])("open and close in %s, and the owner's stay open", async (_, prepare) => {
+  ])("open and close in %s, and the user's stay open", async (_, prepare) => {
     const script = `mkdir -p /run/lock; ip address add 192.168.7.1/32 dev host0; ${prepare}
 firewall() { (set -a; . /$1/etc/quorate/network; /$1/usr/local/libexec/quorate/firewall $2); }
 open() { perl -MIO::Socket::INET -le 'print join " ", grep { my $server = IO::Socket::INET->new(LocalPort => $_, Listen => 1, ReuseAddr => 1) or die;

@@ -30,38 +30,38 @@ import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
 /**
- * Tests every rendered file with the program that reads it, because golden files do not prove that
- * the program accepts them.
+ * Tests every rendered file with the binary that reads it, because golden files do not show that
+ * the binary accepts them.
  */
 
 const { root, bin } = await findPrograms()
-const allowed = mayUnshare()
-if (!allowed) console.warn('SKIPPED: checks by the real programs need root on Linux')
+const canRun = mayUnshare()
+if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
 
-const withProgram = (path: string) => {
-  if (allowed && !hasProgram(root, path)) console.warn(`SKIPPED: no ${path} in ${root}`)
-  return it.skipIf(!allowed || !hasProgram(root, path))
+const withSystemBinary = (path: string) => {
+  if (canRun && !hasProgram(root, path)) console.warn(`SKIPPED: no ${path} in ${root}`)
+  return it.skipIf(!canRun || !hasProgram(root, path))
 }
 
-const withBinary = (name: string) => {
+const withBundleBinary = (name: string) => {
   const present = bin !== undefined && existsSync(join(bin, name))
-  if (allowed && !present) console.warn(`SKIPPED: no ${name} in the bundle`)
-  return it.skipIf(!allowed || !present)
+  if (canRun && !present) console.warn(`SKIPPED: no ${name} in the bundle`)
+  return it.skipIf(!canRun || !present)
 }
 
 /** Every file of one machine, by path. */
-const filesOf = (cluster: Cluster, name: string, lab = true): Record<string, string> =>
+const renderFiles = (cluster: Cluster, name: string, lab = true): Record<string, string> =>
   Object.fromEntries(
     machineFiles(cluster, named(cluster, name), fast, { lab, isHost: !lab, iface: 'host0' }).map(
       (file) => [file.path, String(file.content)],
     ),
   )
 
-/** Shell text that starts the program of a unit with the settings of that unit. */
-const asStarted = (unit: string, setting = 'ExecStart'): string => {
-  const valuesOf = (name: string): string =>
+/** Shell text that starts the command of a unit with the settings of that unit. */
+const unitCommand = (unit: string, setting = 'ExecStart'): string => {
+  const readSetting = (name: string): string =>
     `$(sed -n 's/^${name}=//p' /etc/systemd/system/${unit})`
-  return `(set -a; for file in ${valuesOf('EnvironmentFile')}; do . $file; done; exec env ${valuesOf('Environment')} ${valuesOf(setting)})`
+  return `(set -a; for file in ${readSetting('EnvironmentFile')}; do . $file; done; exec env ${readSetting('Environment')} ${readSetting(setting)})`
 }
 
 const dualStack = (): Cluster => {
@@ -89,7 +89,7 @@ beforeAll(async () => {
     pki.filesFor(externalEtcd(), named(externalEtcd(), 'etcd-2')),
   ])
 
-  certificates = Object.fromEntries(files.flat().map((f) => [f.path, String(f.content)]))
+  certificates = Object.fromEntries(files.flat().map((file) => [file.path, String(file.content)]))
 })
 
 afterAll(() => rm(dir, { recursive: true, force: true }))
@@ -116,25 +116,25 @@ describe('haproxy', () => {
   }
 
   for (const name of timingNames) {
-    withProgram('/usr/sbin/haproxy')(`accepts the file of ${name}`, async () => {
+    withSystemBinary('/usr/sbin/haproxy')(`accepts the file of ${name}`, async () => {
       const output = await check(renderHaproxy(stacked(), named(stacked(), 'lb-1'), timings[name]))
       expect(output).not.toMatch(/WARNING/)
     })
   }
 
-  withProgram('/usr/sbin/haproxy')('accepts a second virtual IP', async () => {
+  withSystemBinary('/usr/sbin/haproxy')('accepts a second virtual IP', async () => {
     expect(await check(renderHaproxy(dualStack(), named(dualStack(), 'm-1'), fast))).not.toMatch(
       /WARNING/,
     )
   })
 
-  withProgram('/usr/sbin/haproxy')('accepts the file of a node', async () => {
+  withSystemBinary('/usr/sbin/haproxy')('accepts the file of a node', async () => {
     expect(await check(renderNodeLocal(stacked(), named(stacked(), 'w-1'), fast))).not.toMatch(
       /WARNING/,
     )
   })
 
-  withProgram('/usr/sbin/haproxy')(
+  withSystemBinary('/usr/sbin/haproxy')(
     'rejects a file with an additional word, which proves that the check works',
     async () => {
       const files = {
@@ -169,7 +169,7 @@ describe('keepalived', () => {
     )
 
   for (const name of timingNames) {
-    withProgram('/usr/sbin/keepalived')(
+    withSystemBinary('/usr/sbin/keepalived')(
       `accepts the file of ${name} without warnings`,
       async () => {
         const { exit, output } = await check(
@@ -180,12 +180,15 @@ describe('keepalived', () => {
     )
   }
 
-  withProgram('/usr/sbin/keepalived')('accepts the file of a machine with all roles', async () => {
-    const config = renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'host0')
-    expect((await check(config, '10.99.0.22')).exit).toBe(0)
-  })
+  withSystemBinary('/usr/sbin/keepalived')(
+    'accepts the file of a machine with all roles',
+    async () => {
+      const config = renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'host0')
+      expect((await check(config, '10.99.0.22')).exit).toBe(0)
+    },
+  )
 
-  withProgram('/usr/sbin/keepalived')('accepts a second virtual IP', async () => {
+  withSystemBinary('/usr/sbin/keepalived')('accepts a second virtual IP', async () => {
     expect(
       await check(
         renderKeepalived(dualStack(), named(dualStack(), 'm-2'), fast, 'host0'),
@@ -197,7 +200,7 @@ describe('keepalived', () => {
     })
   })
 
-  withProgram('/usr/sbin/keepalived')(
+  withSystemBinary('/usr/sbin/keepalived')(
     'rejects a reference to a missing check, which proves that the check works',
     async () => {
       const config = renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0').replace(
@@ -216,7 +219,7 @@ describe('nginx', () => {
 
   const nginx = { balancer: 'nginx-keepalived' } as const
 
-  withProgram('/usr/sbin/nginx')(
+  withSystemBinary('/usr/sbin/nginx')(
     'accepts the files of a load balancer, alone and on a control plane',
     async () => {
       for (const config of [renderNginx(stacked(nginx), named(stacked(), 'lb-1'), fast)]) {
@@ -240,8 +243,8 @@ describe('kubeadm', () => {
     ['a control plane with dual stack', dualStack(), 'm-1', false],
   ]
 
-  for (const [what, cluster, name, lab] of shapes) {
-    withBinary('kubeadm')(`accepts the file of ${what}`, async () => {
+  for (const [description, cluster, name, lab] of shapes) {
+    withBundleBinary('kubeadm')(`accepts the file of ${description}`, async () => {
       const config = renderKubeadmConfig(cluster, named(cluster, name), fast, { lab })
       const argv = ['/programs/kubeadm', 'config', 'validate', '--config', kubeadmConfigPath]
       const { exit, output } = await runInside(root, { [kubeadmConfigPath]: config }, argv, {
@@ -252,9 +255,9 @@ describe('kubeadm', () => {
     })
   }
 
-  withBinary('kubeadm')('writes static pods with all our settings', async () => {
+  withBundleBinary('kubeadm')('writes static pods with all our settings', async () => {
     const cluster = stacked()
-    const files = filesOf(cluster, 'cp-1')
+    const files = renderFiles(cluster, 'cp-1')
     const phases = ['etcd local', 'control-plane all'].map(
       (phase) => `/programs/kubeadm init phase ${phase} --config ${kubeadmConfigPath}`,
     )
@@ -272,7 +275,7 @@ describe('kubeadm', () => {
 
     expect([exit, output]).toEqual([0, expect.any(String)])
 
-    for (const desired of [
+    for (const expected of [
       '--initial-cluster-state=existing',
       '--initial-cluster=cp-1=https://10.99.0.21:2380',
       '--heartbeat-interval=50',
@@ -288,14 +291,14 @@ describe('kubeadm', () => {
       'HTTP2_PING_TIMEOUT_SECONDS',
       'terminationGracePeriodSeconds: 68',
     ]) {
-      expect(output).toContain(desired)
+      expect(output).toContain(expected)
     }
 
     expect(output.match(/--initial-cluster=/g)).toHaveLength(1)
     expect(output.match(/--feature-gates=/g)).toHaveLength(1)
   })
 
-  withBinary('kubeadm')(
+  withBundleBinary('kubeadm')(
     'finds its certificates and kubeconfigs at the expected paths',
     async () => {
       const script = `/programs/kubeadm certs check-expiration --config ${kubeadmConfigPath}`
@@ -330,16 +333,18 @@ describe('kubeadm', () => {
 })
 
 describe('etcd', () => {
-  withBinary('etcd')('accepts its configuration and serves with the certificates', async () => {
-    const cluster = externalEtcd({ machines: [named(externalEtcd(), 'etcd-2')] })
-    const config = renderEtcdConfig(cluster, named(cluster, 'etcd-2'), fast).replace(
-      'initial-cluster-state: existing',
-      'initial-cluster-state: new',
-    )
-    const pki = '/etc/kubernetes/pki/etcd'
-    const tls = `--cacert ${pki}/ca.crt --cert ${pki}/healthcheck-client.crt --key ${pki}/healthcheck-client.key`
+  withBundleBinary('etcd')(
+    'accepts its configuration and serves with the certificates',
+    async () => {
+      const cluster = externalEtcd({ machines: [named(externalEtcd(), 'etcd-2')] })
+      const config = renderEtcdConfig(cluster, named(cluster, 'etcd-2'), fast).replace(
+        'initial-cluster-state: existing',
+        'initial-cluster-state: new',
+      )
+      const pki = '/etc/kubernetes/pki/etcd'
+      const tls = `--cacert ${pki}/ca.crt --cert ${pki}/healthcheck-client.crt --key ${pki}/healthcheck-client.key`
 
-    const script = `mkdir -p /var/lib/etcd; chmod 700 /var/lib/etcd
+      const script = `mkdir -p /var/lib/etcd; chmod 700 /var/lib/etcd
 timeout 15 /programs/etcd --config-file ${etcdConfigPath} >/tmp/log 2>&1 &
 for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
   /programs/etcdctl --endpoints https://10.99.0.42:2379 ${tls} endpoint status -w json && break
@@ -348,25 +353,26 @@ done
 /programs/etcdctl --endpoints https://127.0.0.1:2379 --cacert ${pki}/ca.crt --command-timeout 1s endpoint health; echo without certificate: $?
 kill %1 2>/dev/null; grep -E 'heartbeat-interval|feature|quota-backend' /tmp/log | head -5`
 
-    const { output } = await runInside(
-      root,
-      { ...certificates, [etcdConfigPath]: config },
-      ['/bin/bash', '-c', script],
-      {
-        programs: bin ?? '',
-        address: '10.99.0.42',
-      },
-    )
+      const { output } = await runInside(
+        root,
+        { ...certificates, [etcdConfigPath]: config },
+        ['/bin/bash', '-c', script],
+        {
+          programs: bin ?? '',
+          address: '10.99.0.42',
+        },
+      )
 
-    expect(output).toContain('"leader"')
-    expect(output).toContain('without certificate: 1')
-    expect(output).toContain('"heartbeat-interval":"50ms"')
-    expect(output).toContain('"quota-backend-bytes":4294967296')
-  })
+      expect(output).toContain('"leader"')
+      expect(output).toContain('without certificate: 1')
+      expect(output).toContain('"heartbeat-interval":"50ms"')
+      expect(output).toContain('"quota-backend-bytes":4294967296')
+    },
+  )
 })
 
 describe('containerd', () => {
-  withBinary('containerd')('reads its file in a lab', async () => {
+  withBundleBinary('containerd')('reads its file in a lab', async () => {
     const path = containerdConfigPath({ lab: true })
     const argv = ['/programs/containerd', '--config', path, 'config', 'dump']
     const { exit, output } = await runInside(
@@ -381,13 +387,13 @@ describe('containerd', () => {
     expect(output).not.toMatch(/level=(warn|error)/)
   })
 
-  const main = '/etc/containerd/config.toml'
+  const mainConfigPath = '/etc/containerd/config.toml'
 
   /**
    * Starts containerd as its unit does on a host, and returns its configuration, its main plugin
-   * and the files of the owner.
+   * and the user's files.
    */
-  const startOnHost = async (owner: Record<string, string>): Promise<string> => {
+  const startOnHost = async (userFiles: Record<string, string>): Promise<string> => {
     const files = Object.fromEntries(
       containerdFiles(stacked(), { lab: false, isHost: true }).map((file) => [
         file.path,
@@ -398,14 +404,14 @@ describe('containerd', () => {
     const script = `export PATH=/programs:$PATH
 mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd /run/quorate-containerd; mount -t tmpfs tmpfs /var/lib/containerd
 ln -sf /programs/containerd /usr/local/bin/containerd
-${asStarted('containerd.service', 'ExecStartPre')} 2>/dev/null || exit
+${unitCommand('containerd.service', 'ExecStartPre')} 2>/dev/null || exit
 containerd --config /run/quorate-containerd/config.toml config dump
-${asStarted('containerd.service')} >/run/log 2>&1 &
+${unitCommand('containerd.service')} >/run/log 2>&1 &
 until ctr version >/dev/null 2>&1; do kill -0 $! 2>/dev/null || { grep ^containerd: /run/log; exit; }; sleep 0.1; done
-ctr plugins ls | grep 'grpc.v1 *cri '; cat ${main}; ls /etc/containerd`
+ctr plugins ls | grep 'grpc.v1 *cri '; cat ${mainConfigPath}; ls /etc/containerd`
 
     return (
-      await runInside(root, { ...files, ...owner }, ['/bin/sh', '-c', script], {
+      await runInside(root, { ...files, ...userFiles }, ['/bin/sh', '-c', script], {
         programs: bin ?? '',
       })
     ).output
@@ -422,12 +428,15 @@ runtime_type = "io.containerd.runc.v2"
 BinaryName = "/usr/bin/nvidia-container-runtime"
 `
 
-  const more = `version = 3\n[plugins.'io.containerd.cri.v1.runtime'.cni]\nbin_dirs = ['/elsewhere']\n`
+  const importedConfig = `version = 3\n[plugins.'io.containerd.cri.v1.runtime'.cni]\nbin_dirs = ['/elsewhere']\n`
 
-  withBinary('containerd')(
-    "uses the configuration of the host's owner, except where the cluster needs another",
+  withBundleBinary('containerd')(
+    "uses the user's configuration, except where the cluster needs another",
     async () => {
-      const output = await startOnHost({ [main]: mirror, '/etc/containerd/more/1.toml': more })
+      const output = await startOnHost({
+        [mainConfigPath]: mirror,
+        '/etc/containerd/more/1.toml': importedConfig,
+      })
       for (const part of [
         "endpoint = ['https://mirror.example']",
         "BinaryName = '/usr/bin/nvidia-container-runtime'",
@@ -446,20 +455,22 @@ BinaryName = "/usr/bin/nvidia-container-runtime"
     },
   )
 
-  withBinary('containerd')(
-    'runs pods although the packages of Docker disable this, and without a file of the owner',
+  withBundleBinary('containerd')(
+    'runs pods although the packages of Docker disable this, and without a configuration from the user',
     async () => {
-      expect(await startOnHost({ [main]: 'disabled_plugins = ["cri"]\n' })).toMatch(/cri .* ok/)
+      expect(await startOnHost({ [mainConfigPath]: 'disabled_plugins = ["cri"]\n' })).toMatch(
+        /cri .* ok/,
+      )
       expect(await startOnHost({})).toMatch(/cri .* ok/)
     },
   )
 
-  withBinary('containerd')(
+  withBundleBinary('containerd')(
     'uses the file again that an earlier version of quorate replaced',
     async () => {
       const output = await startOnHost({
-        [main]: '# Written by quorate; x\n',
-        [`${main}.before-quorate`]: mirror,
+        [mainConfigPath]: '# Written by quorate; x\n',
+        [`${mainConfigPath}.before-quorate`]: mirror,
       })
 
       expect(output).toContain("endpoint = ['https://mirror.example']")
@@ -467,15 +478,15 @@ BinaryName = "/usr/bin/nvidia-container-runtime"
     },
   )
 
-  withBinary('containerd')('does not start if it cannot run pods', async () => {
-    const wrong = `version = 2\n[plugins."io.containerd.grpc.v1.cri".containerd]\ndefault_runtime_name = "missing"\n`
-    expect(await startOnHost({ [main]: wrong })).toMatch(/containerd: .*cri/)
+  withBundleBinary('containerd')('does not start if it cannot run pods', async () => {
+    const invalidConfig = `version = 2\n[plugins."io.containerd.grpc.v1.cri".containerd]\ndefault_runtime_name = "missing"\n`
+    expect(await startOnHost({ [mainConfigPath]: invalidConfig })).toMatch(/containerd: .*cri/)
   })
 })
 
 describe('systemd', () => {
   /** systemd resolves a cycle at boot by skipping a unit, and only logs it once. */
-  withProgram('/usr/bin/systemd-analyze')('finds no dependency cycle at boot', async () => {
+  withSystemBinary('/usr/bin/systemd-analyze')('finds no dependency cycle at boot', async () => {
     const clusters: [Cluster, string][] = [
       [colocated(), 'm-1'],
       [colocated({ balancer: 'nginx-keepalived' }), 'm-1'],
@@ -486,12 +497,12 @@ describe('systemd', () => {
     const boot = async (
       cluster: Cluster,
       name: string,
-      more: Record<string, string> = {},
+      extraFiles: Record<string, string> = {},
     ): Promise<string> => {
-      const all = { ...filesOf(cluster, name), ...more }
+      const allFiles = { ...renderFiles(cluster, name), ...extraFiles }
       const units = [
         ...new Set(
-          Object.keys(all).flatMap(
+          Object.keys(allFiles).flatMap(
             (path) => /system\/([^/]+\.(service|socket))(\.d\/|$)/.exec(path)?.[1] ?? [],
           ),
         ),
@@ -508,20 +519,20 @@ describe('systemd', () => {
         'systemd-analyze verify --man=no default.target',
       ]
 
-      return (await runInside(root, all, ['/bin/sh', '-c', script.join('\n')])).output
+      return (await runInside(root, allFiles, ['/bin/sh', '-c', script.join('\n')])).output
     }
 
     for (const [cluster, name] of clusters) expect(await boot(cluster, name)).not.toMatch(/cycle/)
 
-    const early = {
+    const cyclicDropIn = {
       '/etc/systemd/system/quorate-api.socket.d/x.conf':
         '[Unit]\nWants=quorate-network.service\nAfter=quorate-network.service\n',
     }
 
-    expect(await boot(colocated(), 'm-1', early)).toMatch(/Found ordering cycle/)
+    expect(await boot(colocated(), 'm-1', cyclicDropIn)).toMatch(/Found ordering cycle/)
   })
 
-  withProgram('/usr/bin/systemd-analyze')('accepts every unit and drop-in', async () => {
+  withSystemBinary('/usr/bin/systemd-analyze')('accepts every unit and drop-in', async () => {
     const clusters: [Cluster, string, string[]][] = [
       [
         stacked(),
@@ -540,28 +551,31 @@ describe('systemd', () => {
     ]
 
     for (const [cluster, name, units] of clusters) {
-      const files = filesOf(cluster, name, false)
+      const files = renderFiles(cluster, name, false)
       const argv = ['/usr/bin/systemd-analyze', 'verify', '--man=no', ...units]
 
-      // The programs are in the layer of the bundle. This test does not need them, only files that
+      // The binaries are in the layer of the bundle. This test does not need them, only files that
       // are executable.
-      const programs = Object.fromEntries(
-        ['kubelet', 'containerd', 'etcd'].map((p) => [`/usr/local/bin/${p}`, '#!/bin/sh\n']),
+      const stubs = Object.fromEntries(
+        ['kubelet', 'containerd', 'etcd'].map((binary) => [
+          `/usr/local/bin/${binary}`,
+          '#!/bin/sh\n',
+        ]),
       )
-      const { exit, output } = await runInside(root, { ...programs, ...files }, argv)
-      const ours = output
+      const { exit, output } = await runInside(root, { ...stubs, ...files }, argv)
+      const relevantLines = output
         .split('\n')
         .filter((line) => /quorate|haproxy|keepalived|nginx|kubelet|containerd|etcd/.test(line))
 
-      expect([name, exit, ours]).toEqual([name, 0, []])
+      expect([name, exit, relevantLines]).toEqual([name, 0, []])
     }
   })
 
-  withProgram('/usr/bin/systemd-analyze')(
+  withSystemBinary('/usr/bin/systemd-analyze')(
     'starts the kubelet of the cluster on a host with the package kubeadm',
     async () => {
       const files = {
-        ...filesOf(stacked(), 'w-1', false),
+        ...renderFiles(stacked(), 'w-1', false),
         '/usr/local/bin/kubelet': '#!/bin/sh\n',
         '/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf':
           '[Service]\nExecStart=\nExecStart=/usr/bin/kubelet $KUBELET_KUBEADM_ARGS\n',
@@ -581,7 +595,7 @@ describe('systemd', () => {
 })
 
 describe('the facts of a host', () => {
-  const factsWith = async (files: Record<string, string>): Promise<string[]> => {
+  const gatherFacts = async (files: Record<string, string>): Promise<string[]> => {
     const names = [
       'modules',
       'programs',
@@ -604,37 +618,39 @@ describe('the facts of a host', () => {
     return output.split('\n')
   }
 
-  const directoriesOf = async (config: string): Promise<string[]> =>
-    (await factsWith({ '/etc/containerd/config.toml': config })).filter((line) =>
+  const listContainerdDirectories = async (config: string): Promise<string[]> =>
+    (await gatherFacts({ '/etc/containerd/config.toml': config })).filter((line) =>
       line.startsWith('containerd-folder'),
     )
 
-  withProgram('/usr/bin/apt-config')('contain the time of automatic reboots', async () => {
+  withSystemBinary('/usr/bin/apt-config')('contain the time of automatic reboots', async () => {
     const rebootsWith = async (settings: string): Promise<string[]> => {
       const files = {
         '/usr/local/bin/unattended-upgrade': '#!/bin/sh\n',
         '/etc/apt/apt.conf.d/99-own': settings,
       }
 
-      return (await factsWith(files)).filter((line) => line.startsWith('reboots'))
+      return (await gatherFacts(files)).filter((line) => line.startsWith('reboots'))
     }
 
-    const on = 'Unattended-Upgrade::Automatic-Reboot "true";\n'
-    expect(await rebootsWith(`${on}Unattended-Upgrade::Automatic-Reboot-Time "02:00";\n`)).toEqual([
-      'reboots 02:00',
-    ])
-    expect(await rebootsWith(on)).toEqual(['reboots now'])
+    const rebootEnabled = 'Unattended-Upgrade::Automatic-Reboot "true";\n'
+    expect(
+      await rebootsWith(`${rebootEnabled}Unattended-Upgrade::Automatic-Reboot-Time "02:00";\n`),
+    ).toEqual(['reboots 02:00'])
+    expect(await rebootsWith(rebootEnabled)).toEqual(['reboots now'])
     expect(await rebootsWith('')).toEqual([])
   })
 
-  withProgram('/usr/bin/realpath')(
-    'contain the folders of containerd that are not the default',
+  withSystemBinary('/usr/bin/realpath')(
+    'contain the containerd directories that are not the default',
     async () => {
       expect(
-        await directoriesOf('version = 2\nroot = "/data/containerd"\nstate = \'/run/other\'\n'),
+        await listContainerdDirectories(
+          'version = 2\nroot = "/data/containerd"\nstate = \'/run/other\'\n',
+        ),
       ).toEqual(['containerd-folder /data/containerd', 'containerd-folder /run/other'])
       expect(
-        await directoriesOf(
+        await listContainerdDirectories(
           'root = "/var/lib/containerd/"\nstate = "/var/run/containerd"\n[a]\n  root = "/other"\n',
         ),
       ).toEqual([])
@@ -643,22 +659,22 @@ describe('the facts of a host', () => {
 })
 
 describe('the network script of a node', () => {
-  withProgram('/usr/sbin/nft')(
+  withSystemBinary('/usr/sbin/nft')(
     'sets names, routes and masquerading, changes nothing the second time, and restores what others removed',
     async () => {
       const cluster = stacked()
-      const files = filesOf(cluster, 'w-1')
+      const files = renderFiles(cluster, 'w-1')
       const stale =
         '127.0.0.1 localhost\n# quorate begin demo\n10.99.0.99 gone\n# quorate end demo\n10.1.1.1 mine\n'
       const show =
         'cat /etc/hosts; ip -4 route; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward'
       const script = `ip route add 10.244.99.0/24 via 10.99.0.99 proto 114
 ip route add 10.55.0.0/24 via 10.99.0.99
-${asStarted(networkUnit)} && (${show}) > /tmp/first && ls -i /etc/hosts > /tmp/inode
-${asStarted(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp - /tmp/inode && cmp /tmp/first /tmp/second && cat /tmp/first`
+${unitCommand(networkUnit)} && (${show}) > /tmp/first && ls -i /etc/hosts > /tmp/inode
+${unitCommand(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp - /tmp/inode && cmp /tmp/first /tmp/second && cat /tmp/first`
 
-      const all = { ...files, '/etc/hosts': stale }
-      const { exit, output } = await runInside(root, all, ['/bin/sh', '-c', script], {
+      const allFiles = { ...files, '/etc/hosts': stale }
+      const { exit, output } = await runInside(root, allFiles, ['/bin/sh', '-c', script], {
         address: '10.99.0.31',
       })
 
@@ -684,18 +700,18 @@ ${asStarted(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp -
 })
 
 describe('the network watch of a node', () => {
-  withProgram('/usr/sbin/nft')('changes nothing while everything is there', async () => {
-    const programs = {
+  withSystemBinary('/usr/sbin/nft')('changes nothing while everything is there', async () => {
+    const stubs = {
       '/usr/local/bin/sleep':
         '#!/bin/sh\necho >> /tmp/checks; [ "$(wc -l < /tmp/checks)" -le 2 ]\n',
       '/usr/local/bin/systemctl': '#!/bin/sh\necho "systemctl $*"\n',
     }
 
     const watch = '/usr/local/libexec/quorate/network-watch'
-    const script = `mkdir -p /run/lock; ${asStarted(networkUnit)}; ${watch}; echo end; nft flush ruleset; rm /tmp/checks; ${watch}`
+    const script = `mkdir -p /run/lock; ${unitCommand(networkUnit)}; ${watch}; echo end; nft flush ruleset; rm /tmp/checks; ${watch}`
     const { output } = await runInside(
       root,
-      { ...filesOf(stacked(), 'w-1'), ...programs },
+      { ...renderFiles(stacked(), 'w-1'), ...stubs },
       ['/bin/sh', '-c', script],
       {
         address: '10.99.0.31',
@@ -709,17 +725,17 @@ describe('the network watch of a node', () => {
 
 describe('the firewall of a host', () => {
   const base = (hook: string): string => `type filter hook ${hook} priority 0; policy drop;`
-  withProgram('/usr/sbin/xtables-nft-multi')(
+  withSystemBinary('/usr/sbin/xtables-nft-multi')(
     'gets the rules of the cluster once, and loses only them',
     async () => {
-      const owners: Record<string, string> = {
+      const firewalls: Record<string, string> = {
         iptables:
           'iptables -P INPUT DROP; iptables -P FORWARD DROP; iptables -A INPUT -p tcp --dport 22 -m comment --comment mine -j ACCEPT',
         'nftables with the names of iptables': `nft 'table ip filter { chain INPUT { ${base('input')} tcp dport 22 accept; }; chain FORWARD { ${base('forward')} }; }'`,
         nftables: `nft 'table inet own { chain input { ${base('input')} tcp dport 22 accept; }; chain forward { ${base('forward')} }; }'`,
       }
 
-      for (const [owner, prepare] of Object.entries(owners)) {
+      for (const [firewall, prepare] of Object.entries(firewalls)) {
         const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }; rules() { show | grep -c accept; }
 ${prepare}; show >/tmp/before
 set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
@@ -730,17 +746,17 @@ $firewall close; show | diff /tmp/before - && echo restored`
 
         const { output } = await runInside(
           root,
-          filesOf(stacked(), 'cp-1'),
+          renderFiles(stacked(), 'cp-1'),
           ['/bin/sh', '-c', script],
           { address: '10.99.0.21' },
         )
 
-        expect([owner, output]).toEqual([owner, 'closed\nrestored\n'])
+        expect([firewall, output]).toEqual([firewall, 'closed\nrestored\n'])
       }
     },
   )
 
-  withProgram('/usr/sbin/xtables-nft-multi')(
+  withSystemBinary('/usr/sbin/xtables-nft-multi')(
     'gets rules for each family with dual stack, behind those of kube-proxy',
     async () => {
       const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }
@@ -753,7 +769,7 @@ env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
 
       const { output } = await runInside(
         root,
-        filesOf(stacked(), 'cp-1'),
+        renderFiles(stacked(), 'cp-1'),
         ['/bin/sh', '-c', script],
         { address: '10.99.0.21' },
       )
@@ -773,7 +789,7 @@ env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
     },
   )
 
-  withProgram('/usr/sbin/xtables-nft-multi')(
+  withSystemBinary('/usr/sbin/xtables-nft-multi')(
     'accepts no packet of a pod before the network plugin has applied its policies',
     async () => {
       const script = `mkdir -p /run/lock
@@ -785,7 +801,7 @@ nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \
 
       const { output } = await runInside(
         root,
-        filesOf(stacked(), 'cp-1'),
+        renderFiles(stacked(), 'cp-1'),
         ['/bin/sh', '-c', script],
         { address: '10.99.0.21' },
       )
@@ -796,14 +812,14 @@ nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \
 })
 
 describe('the routes to the pods of a hosted cluster', () => {
-  withProgram('/usr/sbin/nft')('are set, updated from their file and removed', async () => {
+  withSystemBinary('/usr/sbin/nft')('are set, updated from their file and removed', async () => {
     const cluster = stacked()
     const files = Object.fromEntries(
       guestRouteFiles(cluster).map(({ path, content }) => [path, String(content)]),
     )
     const [up, down] = [
-      asStarted(guestUnit(cluster.name)),
-      asStarted(guestUnit(cluster.name), 'ExecStop'),
+      unitCommand(guestUnit(cluster.name)),
+      unitCommand(guestUnit(cluster.name), 'ExecStop'),
     ]
     const show = "ip -4 route show proto 115 | sed 's/ dev .*//'"
 
@@ -811,38 +827,38 @@ describe('the routes to the pods of a hosted cluster', () => {
     const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', script], {
       address: '10.99.0.9',
     })
-    const all = ['21', '22', '23', '31', '32'].map((n) => `10.244.${n}.0/24 via 10.99.0.${n}`)
+    const routes = ['21', '22', '23', '31', '32'].map((n) => `10.244.${n}.0/24 via 10.99.0.${n}`)
 
-    expect([exit, output.trim().split('\n')]).toEqual([0, [...all, all[0], 'end']])
+    expect([exit, output.trim().split('\n')]).toEqual([0, [...routes, routes[0], 'end']])
   })
 })
 
 describe('the health gate of an API server', () => {
   /**
-   * Accepts connections without responding, or responds like etcd. It replaces both programs, which
-   * this test does not cover.
+   * Accepts connections without responding, or responds like etcd. It replaces the API server and
+   * etcd, which this test does not cover.
    */
   const server = String.raw`use IO::Socket::INET; my ($at, $port) = @ARGV;
 my $l = IO::Socket::INET->new(LocalAddr => $at, LocalPort => $port, Listen => 9, ReuseAddr => 1) or die; print "up\n"; close STDOUT;
 while (my $c = $l->accept) { if ($port == 2381) { while (sysread $c, my $q, 4096) { syswrite $c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok" } } }`
   const connect = String.raw`use IO::Socket::INET; print IO::Socket::INET->new(PeerAddr => $ARGV[0], PeerPort => 6443, Timeout => 5) ? "open\n" : "$!\n"`
 
-  withProgram('/usr/sbin/nft')(
+  withSystemBinary('/usr/sbin/nft')(
     'rejects connections with the real nft while etcd does not respond, and leaves no rules',
     async () => {
       const files = {
-        ...filesOf(stacked(), 'cp-1'),
+        ...renderFiles(stacked(), 'cp-1'),
         '/run/server': server,
         '/run/connect': connect,
       }
 
       // A load balancer on the same machine listens at the same port of the virtual IP.
       const script = `ip address add 10.99.0.10/32 dev lo
-asked() { for at in 10.99.0.21 10.99.0.10; do perl /run/connect $at; done; }
-until_is() { n=0; until [ "$(asked)" = "$1" ]; do n=$((n + 1)); [ $n -lt 100 ] || { echo "never '$1': $(asked)"; exit 1; }; sleep 0.1; done; echo "$1"; }
+probe() { for at in 10.99.0.21 10.99.0.10; do perl /run/connect $at; done; }
+until_is() { n=0; until [ "$(probe)" = "$1" ]; do n=$((n + 1)); [ $n -lt 100 ] || { echo "never '$1': $(probe)"; exit 1; }; sleep 0.1; done; echo "$1"; }
 perl /run/server 0.0.0.0 6443 & api=$!
-asked=$(sleep 0.5; asked); echo "$asked"
-${asStarted(apiGateUnit)} & gate=$!
+initial=$(sleep 0.5; probe); echo "$initial"
+${unitCommand(apiGateUnit)} & gate=$!
 until_is "Connection refused
 open"
 sleep 4; until_is "Connection refused
@@ -903,7 +919,7 @@ describe('the kubelet certificate script', () => {
       await runInside(root, files, ['/bin/sh', '-c', `cd /var/lib/kubelet/pki; ${script}`])
     ).output.trim()
 
-  it.skipIf(!allowed)(
+  it.skipIf(!canRun)(
     'links the issued certificate first, keeps a renewed one, and links a newer one',
     async () => {
       const issued = '/var/lib/kubelet/pki/kubelet-client-issued.pem'
@@ -919,26 +935,27 @@ describe('the kubelet certificate script', () => {
     },
   )
 
-  withProgram('/usr/bin/openssl')('replaces a certificate that is not valid now', async () => {
+  withSystemBinary('/usr/bin/openssl')('replaces a certificate that is not valid now', async () => {
     const year = 365 * 86_400_000
-    const at = async (nowMs: number): Promise<string> => (await generateCa('kubelet', nowMs)).cert
-    const valid = await at(Date.now())
+    const generateCertificateAt = async (nowMs: number): Promise<string> =>
+      (await generateCa('kubelet', nowMs)).cert
+    const valid = await generateCertificateAt(Date.now())
 
     const outcomes: [string, string][] = [
-      [await at(Date.now() + year), 'issued'],
-      [await at(Date.now() - 11 * year), 'issued'],
-      [await at(Date.now() - 5 * year), 'other'],
+      [await generateCertificateAt(Date.now() + year), 'issued'],
+      [await generateCertificateAt(Date.now() - 11 * year), 'issued'],
+      [await generateCertificateAt(Date.now() - 5 * year), 'other'],
     ]
 
     for (const [other, expected] of outcomes) {
-      const both = {
+      const withBothCertificates = {
         ...files,
         '/var/lib/kubelet/pki/kubelet-client-issued.pem': valid,
         '/var/lib/kubelet/pki/kubelet-client-other.pem': other,
       }
 
       const script = `cd /var/lib/kubelet/pki; touch -d 2001-01-01 *issued.pem; ln -s kubelet-client-other.pem kubelet-client-current.pem; /run/link; ${link}`
-      const { output } = await runInside(root, both, ['/bin/sh', '-c', script])
+      const { output } = await runInside(root, withBothCertificates, ['/bin/sh', '-c', script])
       expect(output).toContain(`kubelet-client-${expected}.pem`)
     }
   })

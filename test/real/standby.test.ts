@@ -10,17 +10,17 @@ import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
 const { root } = await findPrograms()
-const isPossible = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
-if (!isPossible) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
+const canRun = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
+if (!canRun) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
 
-const facts = buildBalancerScript(stacked(), 'lb-2')
+const factsScript = buildBalancerScript(stacked(), 'lb-2')
 const haproxy = 'haproxy -D -p /run/haproxy.pid -f /etc/haproxy/haproxy.cfg'
 
 /**
  * Prints the facts of a standby that works, with another virtual IP, without its proxy, with it
  * again, and with a frozen keepalived.
  */
-const life = `
+const scenario = `
 ${haproxy}
 keepalived --dont-fork --dont-respawn -p /run/parent.pid -r /run/vrrp.pid -f ${keepalivedConfigPath} > /dev/null 2>&1 &
 sleep 2.5; sh /facts
@@ -30,7 +30,7 @@ ${haproxy}; echo 1 > /run/keepalived-check; sleep 5; sh /facts
 kill -STOP $(cat /run/vrrp.pid); sleep 1; echo 1 > /run/keepalived-check; sleep 4; sh /facts
 `
 
-it.skipIf(!isPossible)(
+it.skipIf(!canRun)(
   'the state of keepalived shows whether a standby works',
   async () => {
     const config = renderKeepalived(
@@ -41,7 +41,7 @@ it.skipIf(!isPossible)(
     )
 
     const files = {
-      '/facts': facts,
+      '/facts': factsScript,
       // There is no systemd in the namespace.
       '/usr/bin/systemctl': '#!/bin/sh\necho active\n',
       '/etc/haproxy/haproxy.cfg':
@@ -51,15 +51,15 @@ it.skipIf(!isPossible)(
       [`${libexec}/vrrp-state`]: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
     }
 
-    const { output } = await runInside(root, files, ['sh', '-c', life], {
+    const { output } = await runInside(root, files, ['sh', '-c', scenario], {
       address: '10.99.0.12',
       timeoutMs: 55_000,
     })
-    const seen = output
+    const observations = output
       .split(/^(?=unit )/m)
       .map((text) => parseBalancer(stacked(), 'lb-2', text, []).facts)
 
-    expect(seen.map((one) => one.standby)).toEqual([
+    expect(observations.map((observation) => observation.standby)).toEqual([
       'ready',
       'ready',
       'keepalived is in the state FAULT',

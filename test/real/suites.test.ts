@@ -21,11 +21,11 @@ import { colocated, fast, named, stacked } from '../render/clusters.js'
 import { mayUnshare, runInside } from './inside.js'
 import { rootOfSuite, suites } from './suites.js'
 
-const allowed = mayUnshare()
-if (!allowed) console.warn('SKIPPED: checks by the real programs need root on Linux')
+const canRun = mayUnshare()
+if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
 
 /** What the scripts of the packages would have created. */
-const installed = {
+const installedFiles = {
   '/etc/passwd': ['root:x:0:0', 'www-data:x:33:33', 'haproxy:x:99:99', 'ops:x:1000:1000']
     .map((user) => `${user}::/:/bin/sh\n`)
     .join(''),
@@ -37,7 +37,7 @@ const installed = {
   '/run/lock/.keep': '',
 }
 
-describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
+describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
   let root: string
   beforeAll(async () => {
     root = await rootOfSuite(suite)
@@ -61,7 +61,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     ]
 
     const files = {
-      ...installed,
+      ...installedFiles,
       ...Object.fromEntries(rendered.map(({ path, content }) => [path, String(content)])),
     }
 
@@ -73,7 +73,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     [colocated({ balancer }), 'm-1'],
   ]
 
-  const quiet = { exit: 0, output: '' }
+  const noWarnings = { exit: 0, output: '' }
 
   it.each(timingNames)(
     'haproxy and keepalived accept the files of the timing %s without warnings',
@@ -91,11 +91,11 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
             `${haproxy}; keepalived -t -f ${keepalivedConfigPath}`,
             timings[timing],
           ),
-        ).toEqual(quiet)
+        ).toEqual(noWarnings)
       }
       expect(
         await runOn(stacked({ balancer: 'node-local' }), 'w-1', haproxy, timings[timing]),
-      ).toEqual(quiet)
+      ).toEqual(noWarnings)
     },
   )
 
@@ -107,11 +107,11 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
           name,
           `ip address add 10.99.0.10/32 dev lo; nginx -q -t -c ${nginxConfigPath}`,
         ),
-      ).toEqual(quiet)
+      ).toEqual(noWarnings)
     }
   })
 
-  it('nft takes the table of the API gate', async () => {
+  it('nft accepts the table of the API gate', async () => {
     const [, table = ''] =
       /<<"END";\n(.*?)\nEND/s.exec(guestFile('services/api-health-gate.pl')) ?? []
     const values = {
@@ -140,7 +140,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
   const network =
     'set -a; . /etc/quorate/network; /usr/local/libexec/quorate/network; /usr/local/libexec/quorate/firewall check; nft -n list ruleset'
 
-  it('nft takes the masquerading of pods and the openings of a firewall', async () => {
+  it('nft accepts the masquerading of pods and the openings of a firewall', async () => {
     const { exit, output } = await runOn(
       stacked(),
       'w-1',
@@ -152,7 +152,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     expect(output).not.toMatch(/4789|5473/)
   })
 
-  it("nft opens a firewall for the owner's network plugin, between machines only", async () => {
+  it("nft opens a firewall for the user's network plugin, between machines only", async () => {
     const cluster = stacked({ network: { ...stacked().network, plugin: { kind: 'none' } } })
     const { exit, output } = await runOn(cluster, 'w-1', `: > /etc/hosts; ${firewall}; ${network}`)
     expect(exit, output).toBe(0)
@@ -177,21 +177,21 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     const { output } = await runOn(stacked(), 'w-1', [sets, ...lines].join('\n'))
     const cluster = stacked()
 
-    const found = nftSets({
+    const problems = nftSets({
       cluster,
       machine: named(cluster, 'w-1'),
       facts: parseHostFacts(output, 0, 0),
     })
 
     expect(
-      found.map(({ data }) => data.sets),
+      problems.map(({ data }) => data.sets),
       output,
     ).toEqual(suite === 'sid' ? ['own/bad, own/ports'] : [])
   })
 
-  it('sudo with requiretty is named as the cause, and the remedy helps', async () => {
+  it('sudo with requiretty is named as the cause, and the hint helps', async () => {
     const files = {
-      ...installed,
+      ...installedFiles,
       '/etc/hosts': '127.0.0.1 localhost\n',
       '/etc/sudoers':
         'Defaults requiretty, !fqdn\nops ALL=(ALL) NOPASSWD: ALL\n#includedir /etc/sudoers.d\n',
@@ -211,9 +211,9 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
       problemCodes['sudo-needs-terminal'],
     )
 
-    const remedy = codes.Q4401.remedy.replace(/^.*?: /, '').replace('{user}', 'ops')
+    const hintCommand = codes.Q4401.remedy.replace(/^.*?: /, '').replace('{user}', 'ops')
     expect(
-      (await runInside(root, files, ['/bin/dash', '-c', `${remedy}; ${asOps}`])).output,
+      (await runInside(root, files, ['/bin/dash', '-c', `${hintCommand}; ${asOps}`])).output,
     ).toMatch(/^root$/m)
   })
 })

@@ -3,7 +3,7 @@ import { cacheRoot, openCache } from '../../src/bundle/cache.js'
 import { computeCacheKey } from '../../src/bundle/cache-key.js'
 import { unpackDebian } from '../../src/bundle/debian-packages.js'
 
-/** Debian's oldest and newest programs. Ubuntu's are between them. */
+/** Debian's oldest and newest suites. Ubuntu's package versions are between them. */
 export const suites = ['bullseye', 'sid']
 
 const packages = [
@@ -27,15 +27,15 @@ const packages = [
 ]
 
 /**
- * A tree with the programs of a suite, unpacked once. Delete `tests/suites` in the cache to get
- * newer ones.
+ * A root file system with the packages of a suite, unpacked once. Delete `tests/suites` in the
+ * cache to get newer ones.
  */
 export const rootOfSuite = async (suite: string): Promise<string> => {
   const cache = openCache(join(cacheRoot(), 'tests/suites'))
-  const make = (dir: string) =>
+  const unpack = (dir: string) =>
     unpackDebian(suite, packages, join(dir, 'root'), { onlyRelease: true })
   return join(
-    await cache.produce(`${suite}-${computeCacheKey(packages, process.arch)}`, make),
+    await cache.produce(`${suite}-${computeCacheKey(packages, process.arch)}`, unpack),
     'root',
   )
 }

@@ -28,7 +28,7 @@ const nobody = 65_534
 it.skipIf(!bundle || !mayUnshare())(
   'a user without root builds the bundle for existing hosts, with a working nft',
   async () => {
-    // The programs are taken over, because compiling them takes minutes.
+    // The binaries are copied, because compiling them takes minutes.
     const objects = join(dir, 'cache/objects')
     mkdirSync(objects, { recursive: true })
     for (const directory of new Set(Object.values(bundle?.binaries ?? {}).map(dirname))) {
@@ -47,14 +47,14 @@ console.log(JSON.stringify(await ensureBundle(options)))`
 
     writeFileSync(join(dir, 'build.mjs'), script)
     const env = { ...process.env, HOME: dir, QUORATE_CACHE: join(dir, 'cache') }
-    const built = JSON.parse(
+    const builtBundle = JSON.parse(
       execFileSync(process.execPath, ['build.mjs'], { cwd: dir, env, encoding: 'utf8' }),
     )
 
-    expect(built.digest).toBe(bundle?.digest)
+    expect(builtBundle.digest).toBe(bundle?.digest)
     expect(readdirSync(objects).filter((label) => /^(rootfs|store)-/.test(label))).toEqual([])
 
-    const { archive } = built.images.find(({ reference }) => reference.includes('kube-proxy'))
+    const { archive } = builtBundle.images.find(({ reference }) => reference.includes('kube-proxy'))
     const root = join(dir, 'image')
     mkdirSync(root)
 
@@ -73,22 +73,23 @@ console.log(JSON.stringify(await ensureBundle(options)))`
 )
 
 it('the keys of Debian 11 are sufficient for Debian 13, and other keys are named as the cause', async () => {
-  const old = join(dir, 'old-keys')
-  await unpackDebian('bookworm', ['debian-archive-keyring'], old, { onlyRelease: true })
-  const keys = (name: string) => join(old, `usr/share/keyrings/debian-archive-${name}.gpg`)
-  vi.stubEnv('QUORATE_DEBIAN_KEYRING', keys('bullseye-automatic'))
+  const oldKeysRoot = join(dir, 'old-keys')
+  await unpackDebian('bookworm', ['debian-archive-keyring'], oldKeysRoot, { onlyRelease: true })
+  const keyringPath = (name: string) =>
+    join(oldKeysRoot, `usr/share/keyrings/debian-archive-${name}.gpg`)
+  vi.stubEnv('QUORATE_DEBIAN_KEYRING', keyringPath('bullseye-automatic'))
 
   expect(await withDebianSource('trixie', {}, async ({ keyring }) => keyring)).not.toBe(
-    keys('bullseye-automatic'),
+    keyringPath('bullseye-automatic'),
   )
 
-  vi.stubEnv('QUORATE_DEBIAN_KEYRING', keys('removed-keys'))
+  vi.stubEnv('QUORATE_DEBIAN_KEYRING', keyringPath('removed-keys'))
   await expect(withDebianSource('trixie', {}, async () => {})).rejects.toMatchObject({
     problem: { code: problemCodes['debian-keys-too-old'] },
   })
 })
 
-it('a mirror that does not answer is named without its password', async () => {
+it('a mirror that does not respond is named without its password', async () => {
   vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://user:secret@127.0.0.1:1/debian')
   const { problem } = await unpackDebian('bookworm', ['netbase'], join(dir, 'none')).catch(
     (error) => error,

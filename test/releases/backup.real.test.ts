@@ -31,8 +31,8 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
   (release) => {
     const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
     let root: string
-    let saved: UnpackedBackup
-    let store: EtcdCluster
+    let backup: UnpackedBackup
+    let etcdCluster: EtcdCluster
     let server: ApiServer
 
     const snapshot = () => ({
@@ -48,7 +48,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       )
 
       const { name, path } = snapshot()
-      saved = await unpackBackup(
+      backup = await unpackBackup(
         createReadStream(backupOf(release)),
         await createDecrypter({}, root),
         {
@@ -60,11 +60,11 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       // Only the backup may supply the keys of Secrets.
       rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
 
-      store = await EtcdCluster.start(etcd, 1)
-      await store.kill(0)
+      etcdCluster = await EtcdCluster.start(etcd, 1)
+      await etcdCluster.kill(0)
 
-      const [{ name: member, peerUrl }] = store.members
-      const data = join(store.directory, member)
+      const [{ name: member, peerUrl }] = etcdCluster.members
+      const data = join(etcdCluster.directory, member)
       rmSync(data, { recursive: true })
 
       const flags = [
@@ -75,37 +75,40 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       ]
 
       await runProcess([etcdutl, 'snapshot', 'restore', path, ...flags])
-      store.restart(0)
+      etcdCluster.restart(0)
 
       const config = join(root, 'encryption.yaml')
       writeFileSync(
         config,
         renderEncryptionConfig(
-          parseEncryption(saved.texts[encryptionKeysFileName], encryptionKeysFileName),
+          parseEncryption(backup.texts[encryptionKeysFileName], encryptionKeysFileName),
         ),
       )
-      server = await ApiServer.start(apiServer, store, { 'encryption-provider-config': config })
+      server = await ApiServer.start(apiServer, etcdCluster, {
+        'encryption-provider-config': config,
+      })
     })
 
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcdCluster?.stop()
       rmSync(root, { recursive: true })
     })
 
     /** The context of a step that applies the cluster in the backup, with these manifests. */
-    const contextWith = (manifests: string[], more: Partial<Cluster> = {}) => {
-      const cluster = { ...getBackupCluster(saved), addons: { manifests }, ...more }
+    const createContext = (manifests: string[], overrides: Partial<Cluster> = {}) => {
+      const cluster = { ...getBackupCluster(backup), addons: { manifests }, ...overrides }
       return contextOn(server, cluster.addons, { cluster, inService: async () => true })
     }
 
-    const deleted = ({ differences }: Effects): string[] =>
+    const listDeleted = ({ differences }: Effects): string[] =>
       differences.flatMap(({ of, action }) => (action === 'delete' ? [of] : []))
 
-    it('has the data that its manifest describes', () => compareContent(saved.manifest, snapshot()))
+    it('has the data that its manifest describes', () =>
+      compareContent(backup.manifest, snapshot()))
 
     it('has an encrypted Secret, which its keys decrypt', async () => {
-      const { kvs } = await store.client(0).range('/registry/secrets/default/settings')
+      const { kvs } = await etcdCluster.client(0).range('/registry/secrets/default/settings')
       expect(kvs[0].value.toString('latin1')).toMatch(/^k8s:enc:secretbox:v1:quorate-/)
       expect(kvs[0].value.includes('sesame')).toBe(false)
       expect(
@@ -113,28 +116,28 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
       ).toBe('sesame')
     })
 
-    it('has the record of its manifest, so an edit is kept and an object that leaves is deleted', async () => {
+    it('has the record of its manifest, so an edit is kept and an object removed from it is deleted', async () => {
       const manifests = filesIn(root).flatMap((path) =>
         path.endsWith('objects.yaml') ? [join(root, path)] : [],
       )
-      expect(await reconcileManifests.observe(contextWith(manifests), '')).toMatchObject({
+      expect(await reconcileManifests.observe(createContext(manifests), '')).toMatchObject({
         state: 'done',
         edits: [{ of: 'ConfigMap default/settings', kept: true }],
       })
-      expect(deleted(await reconcileManifests.observe(contextWith([]), ''))).toEqual([
+      expect(listDeleted(await reconcileManifests.observe(createContext([]), ''))).toEqual([
         'ConfigMap default/settings',
         'Secret default/settings',
       ])
     })
 
     it('has the record of the built-in add-ons, so they can be switched off', async () => {
-      const seen = await reconcileBuiltIn.observe(
-        contextWith([], { metrics: { enabled: false } }),
+      const observation = await reconcileBuiltIn.observe(
+        createContext([], { metrics: { enabled: false } }),
         '',
       )
 
-      expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
-      expect(seen.losses).toEqual([])
+      expect(listDeleted(observation)).toContain('ServiceAccount kube-system/quorate-metrics')
+      expect(observation.losses).toEqual([])
     })
 
     it('has the record of its chart', async () => {
@@ -144,7 +147,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
     })
 
     it("has the record of quorate's own objects, none of which counts as edited", async () => {
-      const context = contextWith([])
+      const context = createContext([])
       expect([
         ...(await readRecord(server.client, buildClusterObjectSet(context).record)).keys(),
       ]).toContain('Deployment kube-system/coredns')

@@ -6,7 +6,7 @@ import type { Event } from '../../src/model/event.js'
 export const fixture = (...path: string[]): string =>
   join(import.meta.dirname, '../fixtures/releases', ...path)
 
-/** Returns the directory. */
+/** Unpacks the archive into the directory, and returns the directory. */
 export const unpackTo = (directory: string, archive: string): string => {
   mkdirSync(directory, { recursive: true })
   execFileSync('tar', ['--no-same-owner', '-xzf', archive, '-C', directory])
@@ -18,7 +18,7 @@ export const filesIn = (directory: string): string[] =>
     statSync(join(directory, path)).isFile(),
   )
 
-/** Without their paths, which a migration may change. */
+/** The contents of the files in a directory, without their paths, which a migration may change. */
 export const contents = (directory: string): string[] =>
   filesIn(directory)
     .map((path) => readFileSync(join(directory, path), 'utf8'))
@@ -34,5 +34,5 @@ export const eventsIn = (journal: string): Event[] =>
     .split('\n')
     .map((line) => JSON.parse(line))
 
-/** The releases whose fixtures record.ts made on real machines. */
+/** The releases whose fixtures record.ts recorded on real machines. */
 export const recordedReleases = ['feb05c69', '18df0d12']

@@ -1,6 +1,6 @@
 /**
- * Makes the fixtures of a release on real machines. ../fixtures/releases/README.md says how to run
- * it.
+ * Records the fixtures of a release on real machines. ../fixtures/releases/README.md says how to
+ * run it.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -14,24 +14,24 @@ import { makeImage } from '../image/images.js'
 import { findHelm } from '../in-use/helm.js'
 import { surfaceOf } from '../releases/surface.js'
 
-const out = resolve('.quorate/release')
-mkdirSync(out, { recursive: true })
+const outputDir = resolve('.quorate/release')
+mkdirSync(outputDir, { recursive: true })
 
-const pack = (name: string, directory: string, ...words: string[]): void => {
+const pack = (name: string, directory: string, ...args: string[]): void => {
   execFileSync('tar', [
     '--sort=name',
     '-I',
     'gzip -9',
     '-cf',
-    join(out, `${name}.tar.gz`),
+    join(outputDir, `${name}.tar.gz`),
     '-C',
     directory,
-    ...words,
+    ...args,
   ])
 }
 
 /**
- * What quorate keeps on a machine, and the files that it has records of. Programs and images are
+ * What quorate keeps on a machine, and the files that it has records of. Binaries and images are
  * left out.
  */
 const packMachine = async (
@@ -44,11 +44,11 @@ const packMachine = async (
 } | sort -u | tar -czf /tmp/recorded.tar.gz -T -
 base64 /tmp/recorded.tar.gz`
 
-  writeFileSync(join(out, `${name}.tar.gz`), Buffer.from(await sh(script), 'base64'))
+  writeFileSync(join(outputDir, `${name}.tar.gz`), Buffer.from(await sh(script), 'base64'))
 }
 
 it('surface', async () =>
-  writeFileSync(join(out, 'surface.txt'), `${(await surfaceOf(resolve('.'))).join('\n')}\n`))
+  writeFileSync(join(outputDir, 'surface.txt'), `${(await surfaceOf(resolve('.'))).join('\n')}\n`))
 
 describe('lab', () => {
   const name = 'recorded'
@@ -109,7 +109,7 @@ describe('lab', () => {
     ])
 
     await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
-    await lab.ok(['backup', 'create', file, '--to', out])
+    await lab.ok(['backup', 'create', file, '--to', outputDir])
 
     const { exit, err } = await lab.run(['drill', file, '--only', 'etcd-leader-kill'])
     expect([0, 4], err).toContain(exit)

@@ -50,23 +50,24 @@ newStateForEachTest()
 
 describe.each(recordedReleases)('%s', (release) => {
   const archive = (name: string): string => fixture(release, `${name}.tar.gz`)
-  const jsonIn = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
+  const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
   /**
-   * The archives of the kubeadm cluster have the owner's directory, with the state directory in it.
+   * The archives of the kubeadm cluster have the user's working directory, with the state directory
+   * in it.
    */
-  const open = (name: string) => {
+  const openState = (name: string) => {
     unpackTo(root, archive(name))
-    const [cluster, place] = name.startsWith('lab')
+    const [cluster, provider] = name.startsWith('lab')
       ? (['recorded', 'lab'] as const)
       : (['shop', 'hosts'] as const)
-    if (place === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
+    if (provider === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
 
-    const before = contents(root)
-    expect(findProviderName(cluster)).toBe(place)
-    expect(contents(root)).toEqual(before)
+    const contentsBefore = contents(root)
+    expect(findProviderName(cluster)).toBe(provider)
+    expect(contents(root)).toEqual(contentsBefore)
 
-    return { state: getStateDir(cluster, place), journal: getJournalPath(cluster, place) }
+    return { state: getStateDir(cluster, provider), journal: getJournalPath(cluster, provider) }
   }
 
   /** Reads the files of a machine by their paths there. */
@@ -86,7 +87,7 @@ describe.each(recordedReleases)('%s', (release) => {
     ['lab-interrupted', ['up done', 'image load done', 'drill done', 'up killed']],
     ['taken-over', ['adopt done', 'adopt done', 'apply done']],
   ])('the journal of %s has its runs', (name, runs) => {
-    const events = eventsIn(open(name).journal)
+    const events = eventsIn(openState(name).journal)
     const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
       toActivity(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
     )
@@ -97,8 +98,9 @@ describe.each(recordedReleases)('%s', (release) => {
   it.each(['lab', 'adopted', 'taken-over'])(
     'the state %s has its last change with all fields, and no open one',
     async (name) => {
-      const { state } = open(name)
-      expect(await readApplied(state)).toMatchObject(jsonIn(state.cluster))
+      const { state } = openState(name)
+
+      expect(await readApplied(state)).toMatchObject(readJson(state.cluster))
       expect(await readIntended(state)).toBeUndefined()
       expect(await readObserved(state)).toBeUndefined()
     },
@@ -107,9 +109,9 @@ describe.each(recordedReleases)('%s', (release) => {
   describe.each([
     ['lab', ['/etc/haproxy/haproxy.cfg']],
     ['taken-over', []],
-  ])('the state %s and its machine cp-1', (name, edited) => {
+  ])('the state %s and its machine cp-1', (name, editedFiles) => {
     it('have the same keys and certificates, so none is issued again', async () => {
-      const { state } = open(name)
+      const { state } = openState(name)
       const { cluster, at, authorities, certificates } = await readApplied(state)
       expect([
         await casDigest(state.pki, cluster.etcd),
@@ -151,15 +153,16 @@ describe.each(recordedReleases)('%s', (release) => {
         ),
       )
 
-      expect(results.flatMap(({ edit }) => edit?.of ?? [])).toEqual(edited)
-      expect(results.filter(({ setAside }) => setAside)).toHaveLength(edited.length)
+      expect(results.flatMap(({ edit }) => edit?.of ?? [])).toEqual(editedFiles)
+      expect(results.filter(({ setAside }) => setAside)).toHaveLength(editedFiles.length)
     })
   })
 
   describe('the hardened lab', () => {
     it('has the key of its Secrets', async () => {
-      const { state } = open('lab')
+      const { state } = openState('lab')
       const { forms, keys } = await readEncryption(state.pki)
+
       expect(keys.map(({ name }) => name)).toEqual(forms)
       expect(
         await openMachine('lab-machine').read('/etc/kubernetes/quorate/hardened-encryption.yaml'),
@@ -167,7 +170,7 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('has its image, with every part', async () => {
-      const { images: directory } = open('lab').state
+      const { images: directory } = openState('lab').state
       const { images } = await readLoadedImages(directory)
       expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([
         ['example.com/app:1', 3],
@@ -179,8 +182,11 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('continues the change of a killed command, whose lock is free', async () => {
-      const { state } = open('lab-interrupted')
-      expect(await readIntended(state)).toMatchObject({ ...jsonIn(state.intended), generation: 2 })
+      const { state } = openState('lab-interrupted')
+      expect(await readIntended(state)).toMatchObject({
+        ...readJson(state.intended),
+        generation: 2,
+      })
       expect((await readApplied(state)).cluster.kubelet).toBeUndefined()
       expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({
         config: { maxPods: 99 },
@@ -191,50 +197,51 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('has a backup that is listed and opens', async () => {
-      open('lab')
+      openState('lab')
       expect(await listBackups(fixture(release))).toMatchObject([{ cluster: 'recorded' }])
       expect(Object.keys((await verifyBackup(backupOf(release), {})).files)).toContain(
         'encryption-keys.json',
       )
     })
 
-    it('has a drill that is evaluated as then, and a report that is listed and drawn', async () => {
+    it('has a drill that is evaluated as it was then, and a report that is listed and rendered', async () => {
       unpackTo(root, archive('drill'))
       const drills = getDrillsDir('recorded', 'lab')
       const [id] = readdirSync(drills)
-      const stored = parseReport(
+      const storedReport = parseReport(
         readFileSync(join(drills, id, 'report.json'), 'utf8'),
         'report.json',
       )
       const { report, complete } = await evaluateRun(join(drills, id), {
-        now: Date.parse(stored.startedAt),
-        against: { report: stored, name: 'then' },
+        now: Date.parse(storedReport.startedAt),
+        against: { report: storedReport, name: 'then' },
       })
 
       const results = ({ faults }: typeof report) =>
         faults.map(({ id, verdict, measured, safety }) => [id, verdict, measured, safety.verdict])
 
-      expect(stored.faults.map((fault) => fault.id)).toEqual([
+      expect(storedReport.faults.map((fault) => fault.id)).toEqual([
         'no-fault',
         'etcd-leader-kill',
         'quorum-lost',
       ])
-      expect([complete, results(report)]).toMatchObject([true, results(stored)])
+      expect([complete, results(report)]).toMatchObject([true, results(storedReport)])
       expect(await createReportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
-      expect(renderHtmlReport(stored)).toContain(stored.faults[1].title)
+      expect(renderHtmlReport(storedReport)).toContain(storedReport.faults[1].title)
     })
   })
 
-  describe('the cluster of kubeadm', () => {
+  describe('the kubeadm cluster', () => {
     it('is only observed at first, with its credentials', async () => {
-      const { state } = open('observed')
-      const { cluster, observed, credentials } = jsonIn(state.observed)
-      const found = await readObserved(state)
-      expect(found).toMatchObject({ cluster: { ...cluster, observed }, credentials })
-      expect(found.cluster.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
+      const { state } = openState('observed')
+      const { cluster, observed, credentials } = readJson(state.observed)
+      const observedState = await readObserved(state)
+
+      expect(observedState).toMatchObject({ cluster: { ...cluster, observed }, credentials })
+      expect(observedState.cluster.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
       expect(
-        new X509Certificate(found.credentials.api.cert).checkIssued(
-          new X509Certificate(found.credentials.api.ca),
+        new X509Certificate(observedState.credentials.api.cert).checkIssued(
+          new X509Certificate(observedState.credentials.api.ca),
         ),
       ).toBe(true)
       await expect(findTarget('shop', () => {})).rejects.toMatchObject({
@@ -243,15 +250,16 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('waits for its takeover after adopt', async () => {
-      const { state } = open('adopted')
+      const { state } = openState('adopted')
       const takeover = await readTakeover(state)
-      expect(takeover).toEqual(jsonIn(join(state.dir, 'takeover.json')))
+
+      expect(takeover).toEqual(readJson(join(state.dir, 'takeover.json')))
       expect(takeover.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
     })
 
     it.each(['adopted', 'taken-over'])('has a file that describes it when %s', async (name) => {
       const withoutDns = () => expect.unreachable('the address of each host is recorded')
-      const { state } = open(name)
+      const { state } = openState(name)
       const { cluster, problems } = await loadClusterFile(
         join(root, 'shop.yaml'),
         findRecordedHost('hosts', withoutDns),
@@ -269,9 +277,10 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('has the same record and certificates on its control plane after the takeover', async () => {
-      const { state } = open('taken-over')
+      const { state } = openState('taken-over')
       const { read } = openMachine('taken-over-machine')
       const applied = await readApplied(state)
+
       expect(await readTakeover(state)).toBeUndefined()
       expect(parseChange(await read(appliedPath), appliedPath)).toEqual(applied)
       expect(parseChange(await read(intendedPath), intendedPath).generation).toBe(
@@ -281,7 +290,7 @@ describe.each(recordedReleases)('%s', (release) => {
     })
 
     it('has the backup from before the takeover', async () => {
-      const { state } = open('taken-over')
+      const { state } = openState('taken-over')
       const manifest = await verifyBackup(
         join(state.dir, 'snapshots/before-takeover.tar.gz.age'),
         {},

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** The groups of each match in the source files below a directory. */
-const matchesIn = (directory: string, pattern: RegExp): { file: string; groups: string[] }[] =>
+const findMatches = (directory: string, pattern: RegExp): { file: string; groups: string[] }[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((file) => /\.(ts|pl)$/.test(file))
     .flatMap((file) =>
@@ -13,29 +13,30 @@ const matchesIn = (directory: string, pattern: RegExp): { file: string; groups: 
       })),
     )
 
-/** Labels whose values are words of quorate, not names from the cluster. */
-const wordLabels = ['component', 'part', 'status']
+/** Labels whose values quorate defines, as opposed to names from the cluster. */
+const enumLabels = ['component', 'part', 'status']
 
 /** What the exporter prints for a snapshot with every part. */
-const exporterMetrics = async (root: string): Promise<string[]> => {
+const listExporterMetrics = async (root: string): Promise<string[]> => {
   const files = [
     'src/dashboard/exporter/exporter.ts',
     'src/dashboard/exporter/metrics.ts',
     'test/dashboard/sample.ts',
   ]
 
-  const [{ metricsText }, { metricsOf }, { sampleSnapshot }] = await Promise.all(
+  const [{ renderMetrics }, { metricsOf }, { sampleSnapshot }] = await Promise.all(
     files.map((file) => import(join(root, file))),
   )
-  const empty = metricsOf(sampleSnapshot(0), 0).find(({ rows }) => rows.length === 0)
-  if (empty) throw new Error(`the sample snapshot has no value for the metric ${empty.name}`)
+  const emptyMetric = metricsOf(sampleSnapshot(0), 0).find(({ rows }) => rows.length === 0)
+  if (emptyMetric)
+    throw new Error(`the sample snapshot has no value for the metric ${emptyMetric.name}`)
 
-  const text: string = await metricsText(sampleSnapshot(0), 0, false)
+  const text: string = await renderMetrics(sampleSnapshot(0), 0, false)
   return [...text.matchAll(/^(\w+)(.*)/gm)].flatMap(([, name, rest]) => [
     `metric exporter ${name}`,
     ...[...rest.matchAll(/(\w+)="([^"]*)"/g)].flatMap(([, label, value]) => [
       `metric exporter ${name} ${label}`,
-      ...(wordLabels.includes(label) ? [`metric exporter ${name} ${label}=${value}`] : []),
+      ...(enumLabels.includes(label) ? [`metric exporter ${name} ${label}=${value}`] : []),
     ]),
   ])
 }
@@ -43,7 +44,7 @@ const exporterMetrics = async (root: string): Promise<string[]> => {
 /**
  * The ports of the scrape configuration, and the labels that it gives to all metrics of a target.
  */
-const scrapeJobs = async (root: string): Promise<string[]> => {
+const listScrapeJobs = async (root: string): Promise<string[]> => {
   const files = ['src/features/metrics/monitoring/prometheus.ts', 'test/demo.ts']
   const [{ prometheusConfig }, { demo }] = await Promise.all(
     files.map((file) => import(join(root, file))),
@@ -53,15 +54,21 @@ const scrapeJobs = async (root: string): Promise<string[]> => {
     .scrape_configs.flatMap(({ static_configs }) => static_configs)
     .flatMap(({ targets: [target], labels }) =>
       [`:${target.split(':')[1]}`, ...Object.keys(labels)].map(
-        (word) => `job ${labels.job} ${word}`,
+        (portOrLabel) => `job ${labels.job} ${portOrLabel}`,
       ),
     )
 }
 
+/** The HTTP routes that a source directory registers, without the names of their parameters. */
+const listRoutes = (server: string, directory: string): string[] =>
+  findMatches(directory, /\bapp\.(\w+)\('(\/[^']*)'/g).map(
+    ({ groups: [method, path] }) => `route ${server} ${method} ${path.replace(/:\w+/g, '*')}`,
+  )
+
 /** Metrics with their labels, scrape jobs and routes. */
 export const monitoringOf = async (root: string): Promise<string[]> => [
-  ...(await exporterMetrics(root)),
-  ...matchesIn(join(root, 'guest/services'), /\bgauge\('(\w+)'(.*)/g).flatMap(
+  ...(await listExporterMetrics(root)),
+  ...findMatches(join(root, 'guest/services'), /\bgauge\('(\w+)'(.*)/g).flatMap(
     ({ groups: [name, rest] }) => [
       `metric machine quorate_${name}`,
       ...[...rest.matchAll(/(\w+)="/g)].map(
@@ -69,11 +76,9 @@ export const monitoringOf = async (root: string): Promise<string[]> => [
       ),
     ],
   ),
-  ...(await scrapeJobs(root)),
-  ...matchesIn(join(root, 'src/dashboard'), /\bapp\.(\w+)\('(\/[^']*)'/g).map(
-    ({ file, groups: [method, path] }) =>
-      `route ${file.split(/[/.]/)[0]} ${method} ${path.replace(/:\w+/g, '*')}`,
-  ),
+  ...(await listScrapeJobs(root)),
+  ...listRoutes('dashboard', join(root, 'src/dashboard/server')),
+  ...listRoutes('exporter', join(root, 'src/dashboard/exporter')),
 ]
 
 /**
@@ -86,15 +91,15 @@ export const stepLine = (id: string): string =>
 /** The phases of all trees, and the steps that commands report outside of a tree. */
 export const stepsOf = async (root: string): Promise<string[]> => {
   const { phaseIds } = await import(join(root, 'src/plan/phase-ids.ts'))
-  const found = (pattern: RegExp): string[] =>
-    matchesIn(join(root, 'src'), pattern).map(({ groups: [id] }) => id)
+  const findIds = (pattern: RegExp): string[] =>
+    findMatches(join(root, 'src'), pattern).map(({ groups: [id] }) => id)
 
   return [
     ...phaseIds,
-    ...found(/\bmaintenanceStages\(\s*'([\w-]+)'/g).map((id) => `${id}/machine`),
-    ...found(
+    ...findIds(/\bmaintenanceStages\(\s*'([\w-]+)'/g).map((id) => `${id}/machine`),
+    ...findIds(
       /(?:\bstep(?::| =)(?: \{\s+id:)?|\bshownStep\(\s*[\w.]*emit,(?:\s*[\w.]+ \?)?)\s*['`]([a-z/-]+)['$]/g,
     ),
-    ...found(/`(gate\/)\$/g),
+    ...findIds(/`(gate\/)\$/g),
   ].map(stepLine)
 }

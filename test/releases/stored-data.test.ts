@@ -45,12 +45,12 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
   it.each([
     ['prod', 'hosts'],
     ['demo', 'lab'],
-  ] as const)('has the record, keys and journal of %s', async (name, place) => {
+  ] as const)('has the record, keys and journal of %s', async (name, provider) => {
     unpack(release)
-    const before = contents(root)
-    expect(findProviderName(name)).toBe(place)
+    const contentsBefore = contents(root)
+    expect(findProviderName(name)).toBe(provider)
 
-    const state = getStateDir(name, place)
+    const state = getStateDir(name, provider)
     const { cluster } = await loadClusterFile(fixture(release, `${name}.yaml`))
     const {
       versionByDefault: _,
@@ -64,14 +64,15 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
       kubernetesVersion: release === '713051b' ? 'v1.36.3' : 'v1.37.3',
     })
     expect((await (await findPki(state.pki))?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
-    expect(readFileSync(getJournalPath(name, place), 'utf8')).toContain('"type":"step.done"')
-    expect(contents(root)).toEqual(before)
+    expect(readFileSync(getJournalPath(name, provider), 'utf8')).toContain('"type":"step.done"')
+    expect(contents(root)).toEqual(contentsBefore)
   })
 
   it('keeps root and port 22 only if the release had these defaults', async () => {
     unpack(release)
     const { cluster = expect.unreachable() } = await loadClusterFile(fixture(release, 'prod.yaml'))
     const [machine] = withRecordedLogin(cluster, getStateDir('prod', 'hosts')).machines
+
     expect(machine?.ssh).toEqual(
       release === '713051b' ? { user: 'root', port: 22 } : { user: 'admin' },
     )
@@ -79,33 +80,38 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
 })
 
 describe('the migration of the first layout', () => {
-  it('keeps drills, which are evaluated as then', async () => {
+  it('keeps drills, which are evaluated as they were then', async () => {
     unpack('713051b')
     const run = join(
       getDrillsDir('prod', 'hosts'),
       readdirSync(getDrillsDir('prod', 'hosts'))[0] ?? '',
     )
-    const stored = parseReport(readFileSync(join(run, 'report.json'), 'utf8'), 'report.json')
+    const storedReport = parseReport(readFileSync(join(run, 'report.json'), 'utf8'), 'report.json')
     const { report, complete } = await evaluateRun(run, {
       now: Date.now(),
-      against: { report: stored, name: 'then' },
+      against: { report: storedReport, name: 'then' },
     })
 
-    const verdicts = (of: typeof report) =>
-      of.faults.map(({ id, verdict, measured }) => [id, verdict, measured[0]?.failed])
+    const listVerdicts = (drillReport: typeof report) =>
+      drillReport.faults.map(({ id, verdict, measured }) => [id, verdict, measured[0]?.failed])
 
-    expect([complete, report.faults.length, verdicts(report)]).toEqual([true, 3, verdicts(stored)])
+    expect([complete, report.faults.length, listVerdicts(report)]).toEqual([
+      true,
+      3,
+      listVerdicts(storedReport),
+    ])
   })
 
   it('continues after a kill between two moves', () => {
     unpack('713051b')
-    const before = contents(root)
+    const contentsBefore = contents(root)
     renameSync(join(root, 'clusters/demo'), join(root, 'labs/demo/cluster'))
+
     migrateState(root)
     migrateState(root)
 
     expect(readdirSync(join(root, 'journal'))).toEqual(['hosts-prod.ndjson', 'lab-demo.ndjson'])
-    expect(contents(root)).toEqual(before)
+    expect(contents(root)).toEqual(contentsBefore)
   })
 
   it('replaces nothing that a later version has written', () => {
@@ -115,10 +121,10 @@ describe('the migration of the first layout', () => {
       writeFileSync(join(root, path), 'later')
     }
 
-    const before = contents(root)
+    const contentsBefore = contents(root)
     expect(findProviderName('demo')).toBe('lab')
     expect(existsSync(join(root, 'set-aside/demo/pki'))).toBe(true)
-    expect(contents(root)).toEqual(before)
+    expect(contents(root)).toEqual(contentsBefore)
   })
 
   it('gives the keys to both if hosts were rehearsed in a lab', () => {
@@ -136,15 +142,17 @@ describe('the migration of the first layout', () => {
   it('copies the clusters of a user from the shared directory', async () => {
     unpack('713051b', join(root, 'shared'))
     migrateState(join(root, 'own'), join(root, 'shared'))
+
     expect((await readApplied(getStateDir('prod', 'hosts', join(root, 'own'))))?.cluster.name).toBe(
       'prod',
     )
     expect(existsSync(getJournalPath('prod', 'hosts', join(root, 'own')))).toBe(true)
   })
 
-  it('moves nothing while the earlier version is at work', async () => {
+  it('moves nothing while the earlier version is running', async () => {
     unpack('713051b')
     const lock = await takeLock(join(root, 'clusters/demo/lock'), 'up', () => new Date())
+
     expect(() => migrateState(root)).toThrow('Q4002')
     expect(existsSync(join(root, 'clusters/demo/pki'))).toBe(true)
 
@@ -178,7 +186,7 @@ it('a file of 713051b may have the timing guide, and etcd on only some control p
 })
 
 describe('a bundle archive', () => {
-  const archiveOf = (release: string) => {
+  const extractArchive = (release: string) => {
     writeFileSync(
       join(root, 'bundle.tar'),
       gunzipSync(readFileSync(fixture(release, 'bundle.tar.gz'))),
@@ -190,7 +198,7 @@ describe('a bundle archive', () => {
   it.each(['713051b', '91f987d'])(
     'of %s opens, and its files match their digests',
     async (release) => {
-      const { objects } = await readBundleArchive(archiveOf(release))
+      const { objects } = await readBundleArchive(extractArchive(release))
       execFileSync('tar', ['-xpf', 'bundle.tar'], { cwd: root })
 
       const problems = await verifyObjects({ at: join(root, 'objects'), objects, emit: () => {} })
@@ -203,10 +211,11 @@ describe('a bundle archive', () => {
     },
   )
 
-  it('gives only programs with the pinned version', async () => {
+  it('supplies only binaries with the pinned version', async () => {
     const pins = selectPins(await readPins('v1.36.3'), {})
     const binaries = { kubelet: 'objects/kubernetes-1/kubelet', etcd: 'objects/etcd-1/etcd' }
     const previous = { kubernetesVersion: 'v1.36.3', source: 'modules' as const, binaries }
+
     expect(findReusableBinaries(previous, pins).get('kubelet')).toBe('kubernetes-1')
     expect([
       ...findReusableBinaries(

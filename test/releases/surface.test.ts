@@ -11,40 +11,46 @@ import { stepLine } from './running-surface.js'
 import { surfaceOf } from './surface.js'
 
 newStateForEachTest()
-let present: Set<string>
+let currentSurface: Set<string>
 
 beforeAll(async () => {
-  present = new Set(await surfaceOf(join(import.meta.dirname, '../..')))
+  currentSurface = new Set(await surfaceOf(join(import.meta.dirname, '../..')))
   for (const [previous, code] of Object.entries(previousCodes)) {
-    if (present.has(`code ${code}`)) present.add(`code ${previous}`)
+    if (currentSurface.has(`code ${code}`)) currentSurface.add(`code ${previous}`)
   }
-  for (const previous of previousTimings.keys()) present.add(`value .spec.timing ${previous}`)
+  for (const previous of previousTimings.keys())
+    currentSurface.add(`value .spec.timing ${previous}`)
 })
 
 it.each(['713051b', '91f987d', ...recordedReleases])(
   'nothing that %s offered was removed',
   (release) => {
-    const offered = readFileSync(fixture(release, 'surface.txt'), 'utf8')
-    expect(offered.split('\n').filter((line) => line !== '' && !present.has(line))).toEqual([])
+    const releasedSurface = readFileSync(fixture(release, 'surface.txt'), 'utf8')
+    expect(
+      releasedSurface.split('\n').filter((line) => line !== '' && !currentSurface.has(line)),
+    ).toEqual([])
   },
 )
 
-const withJournals = recordedReleases.flatMap((release) =>
+const archivesWithJournals = recordedReleases.flatMap((release) =>
   ['lab-interrupted', 'taken-over'].map((name) => [name, release]),
 )
 
-it.each(withJournals)('the steps in the journal of %s by %s keep their names', (name, release) => {
-  const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) =>
-    path.endsWith('.ndjson'),
-  )
-  const steps = journals
-    .flatMap((path) => eventsIn(join(root, path)))
-    .flatMap((event) => ('step' in event ? [event.step] : []))
+it.each(archivesWithJournals)(
+  'the steps in the journal of %s by %s keep their names',
+  (name, release) => {
+    const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) =>
+      path.endsWith('.ndjson'),
+    )
+    const steps = journals
+      .flatMap((path) => eventsIn(join(root, path)))
+      .flatMap((event) => ('step' in event ? [event.step] : []))
 
-  expect(steps).toContain('control-plane/start/cp-1')
-  expect(steps.filter((step) => !present.has(stepLine(step)))).toEqual([])
-})
+    expect(steps).toContain('control-plane/start/cp-1')
+    expect(steps.filter((step) => !currentSurface.has(stepLine(step)))).toEqual([])
+  },
+)
 
-it('the previous name of a flag sets the present one', () => {
+it('the previous name of a flag sets the current flag', () => {
   expect(parseCommandLine(['drill', '--confirm', 'prod'], commands, groups).flags.yes).toBe('prod')
 })

@@ -8,50 +8,55 @@ import { monitoringOf, stepsOf } from './running-surface.js'
  * Exports, events and JSON results, from the types. A result is the value that a file of the
  * command line passes to `printStructured`.
  */
-const fromTypes = (root: string): string[] => {
+const listTypeSurface = (root: string): string[] => {
   const api = new API({ cwd: root })
   try {
     const [{ program, checker }] = api
       .updateSnapshot({ openProject: join(root, 'tsconfig.json') })
       .getProjects()
-    const variantsOf = (type) => (type.flags & TypeFlags.Union ? type.getTypes() : [type])
-    const known = new Map()
+    const listVariants = (type) => (type.flags & TypeFlags.Union ? type.getTypes() : [type])
+    const fieldsByTypeId = new Map()
 
     /** Paths of all fields below a type. Lists add nothing to a path. */
-    const fieldsOf = (type): string[] => {
-      if (known.has(type.id)) return known.get(type.id)
+    const listFields = (type): string[] => {
+      if (fieldsByTypeId.has(type.id)) return fieldsByTypeId.get(type.id)
 
-      known.set(type.id, [])
+      fieldsByTypeId.set(type.id, [])
 
-      const ofObject = (one): string[] => {
-        if (checker.isArrayType(one) || checker.isTupleType(one)) {
-          return checker.getTypeArguments(one).flatMap(fieldsOf)
+      const listObjectFields = (objectType): string[] => {
+        if (checker.isArrayType(objectType) || checker.isTupleType(objectType)) {
+          return checker.getTypeArguments(objectType).flatMap(listFields)
         }
-        if (['Map', 'ReadonlyMap', 'Set', 'AbortSignal', 'Error'].includes(one.getSymbol()?.name)) {
+        if (
+          ['Map', 'ReadonlyMap', 'Set', 'AbortSignal', 'Error'].includes(
+            objectType.getSymbol()?.name,
+          )
+        ) {
           return []
         }
 
         return [
           ...checker
-            .getIndexInfosOfType(one)
-            .flatMap(({ valueType }) => fieldsOf(valueType).map((path) => `*.${path}`)),
+            .getIndexInfosOfType(objectType)
+            .flatMap(({ valueType }) => listFields(valueType).map((path) => `*.${path}`)),
           // The host of a hosted cluster is a cluster again.
-          ...checker.getPropertiesOfType(one).flatMap((field) => {
-            const below = field.name === 'host' ? [] : fieldsOf(checker.getTypeOfSymbol(field))
-            return [field.name, ...below.map((path) => `${field.name}.${path}`)]
+          ...checker.getPropertiesOfType(objectType).flatMap((field) => {
+            const nestedPaths =
+              field.name === 'host' ? [] : listFields(checker.getTypeOfSymbol(field))
+            return [field.name, ...nestedPaths.map((path) => `${field.name}.${path}`)]
           }),
         ]
       }
 
-      const objects = variantsOf(type).filter(
+      const objects = listVariants(type).filter(
         (variant) => variant.flags & (TypeFlags.Object | TypeFlags.Intersection),
       )
-      known.set(type.id, [...new Set(objects.flatMap(ofObject))])
+      fieldsByTypeId.set(type.id, [...new Set(objects.flatMap(listObjectFields))])
 
-      return known.get(type.id)
+      return fieldsByTypeId.get(type.id)
     }
 
-    const exportsOf = (file: string) =>
+    const listExports = (file: string) =>
       checker.getExportsOfModule(
         checker.getSymbolAtLocation(program.getSourceFile(join(root, file))),
       )
@@ -61,7 +66,7 @@ const fromTypes = (root: string): string[] => {
       quorate: 'src/index.ts',
       'quorate/history': 'src/drill/history/index.ts',
     })) {
-      for (const symbol of exportsOf(file)) {
+      for (const symbol of listExports(file)) {
         const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
         if (target.flags & SymbolFlags.Type) lines.push(`type ${entry} ${symbol.name}`)
         if (!(target.flags & SymbolFlags.Value)) continue
@@ -73,7 +78,7 @@ const fromTypes = (root: string): string[] => {
         )) {
           for (const [i, parameter] of signature.getParameters().entries()) {
             for (const path of entry === 'quorate'
-              ? fieldsOf(checker.getTypeOfSymbol(parameter))
+              ? listFields(checker.getTypeOfSymbol(parameter))
               : []) {
               lines.push(`option ${symbol.name} ${i + 1} ${path}`)
             }
@@ -82,26 +87,26 @@ const fromTypes = (root: string): string[] => {
       }
     }
 
-    const typeNamed = (file: string, desired: string) =>
-      checker.getDeclaredTypeOfSymbol(exportsOf(file).find(({ name }) => name === desired))
+    const getExportedType = (file: string, typeName: string) =>
+      checker.getDeclaredTypeOfSymbol(listExports(file).find(({ name }) => name === typeName))
 
     const events = {
-      event: typeNamed('src/model/event.ts', 'Event'),
-      'elect-event': typeNamed('src/elect/event.ts', 'ElectEvent'),
+      event: getExportedType('src/model/event.ts', 'Event'),
+      'elect-event': getExportedType('src/elect/event.ts', 'ElectEvent'),
     }
 
     for (const [kind, event] of Object.entries(events)) {
-      for (const variant of variantsOf(event)) {
-        for (const { value } of variantsOf(
+      for (const variant of listVariants(event)) {
+        for (const { value } of listVariants(
           checker.getTypeOfSymbol(checker.getPropertyOfType(variant, 'type')),
         )) {
-          lines.push(...fieldsOf(variant).map((path) => `${kind} ${value} ${path}`))
+          lines.push(...listFields(variant).map((path) => `${kind} ${value} ${path}`))
         }
       }
     }
 
     lines.push(
-      ...fieldsOf(typeNamed('src/elect/status-file.ts', 'ElectStatus')).map(
+      ...listFields(getExportedType('src/elect/status-file.ts', 'ElectStatus')).map(
         (path) => `json status-file ${path}`,
       ),
     )
@@ -121,7 +126,7 @@ const fromTypes = (root: string): string[] => {
           node.expression.text === 'printStructured'
         ) {
           lines.push(
-            ...fieldsOf(checker.getTypeAtLocation(node.arguments[0])).map(
+            ...listFields(checker.getTypeAtLocation(node.arguments[0])).map(
               (path) => `json ${basename(file, '.ts')} ${path}`,
             ),
           )
@@ -139,18 +144,18 @@ const fromTypes = (root: string): string[] => {
   }
 }
 
-const fileFields = (schema, path: string): string[] => [
+const listSchemaFields = (schema, path: string): string[] => [
   ...(schema.enum ?? []).map((value) => `value ${path} ${value}`),
-  ...(schema.anyOf ?? []).flatMap((one) => fileFields(one, path)),
-  ...(schema.items ? fileFields(schema.items, path) : []),
-  ...Object.entries(schema.properties ?? {}).flatMap(([name, one]) => [
+  ...(schema.anyOf ?? []).flatMap((variant) => listSchemaFields(variant, path)),
+  ...(schema.items ? listSchemaFields(schema.items, path) : []),
+  ...Object.entries(schema.properties ?? {}).flatMap(([name, property]) => [
     `field ${path}.${name}`,
-    ...fileFields(one, `${path}.${name}`),
+    ...listSchemaFields(property, `${path}.${name}`),
   ]),
 ]
 
 /**
- * Everything that the checkout in `root` offers to users and their programs, one name on each line.
+ * Everything that the checkout in `root` offers to users and their scripts, one name on each line.
  */
 export const surfaceOf = async (root: string): Promise<string[]> => {
   const load = (file: string) => import(join(root, 'src', file))
@@ -162,7 +167,7 @@ export const surfaceOf = async (root: string): Promise<string[]> => {
     import('zod'),
   ])
 
-  const flagsOf = (path: string, flags) =>
+  const listFlags = (path: string, flags) =>
     flags.flatMap(({ flags: text, alias, choices = [] }) =>
       [...text.match(/(?<![\w<-])--?[\w-]+/g), ...(alias ? [alias] : [])].flatMap((name) => [
         `flag ${path} ${name}${text.includes('<') ? '=' : ''}`,
@@ -171,18 +176,18 @@ export const surfaceOf = async (root: string): Promise<string[]> => {
     )
 
   const lines = [
-    ...flagsOf('*', commonFlags),
-    ...commands.flatMap(({ path, flags = [], arguments: places = [] }) => [
+    ...listFlags('*', commonFlags),
+    ...commands.flatMap(({ path, flags = [], arguments: positionals = [] }) => [
       `command ${path}`,
-      ...places.map((_, i) => `argument ${path} ${i + 1}`),
-      ...flagsOf(path, flags),
+      ...positionals.map((_, i) => `argument ${path} ${i + 1}`),
+      ...listFlags(path, flags),
     ]),
     ...Object.entries(codes).flatMap(([code, { name }]) => [
       `code ${code}`,
       ...(name ? [`code ${name}`] : []),
     ]),
-    ...fileFields(z.toJSONSchema(wireSchema, { io: 'input', reused: 'inline' }), ''),
-    ...fromTypes(root),
+    ...listSchemaFields(z.toJSONSchema(wireSchema, { io: 'input', reused: 'inline' }), ''),
+    ...listTypeSurface(root),
     ...(await monitoringOf(root)),
     ...(await stepsOf(root)),
   ]

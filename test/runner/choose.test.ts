@@ -6,17 +6,17 @@ import { testFiles } from '../../scripts/runner/projects.mjs'
 import { sets, stages } from '../../scripts/runner/stages.mjs'
 
 const files = [...new Set([...testFiles(), 'test/in-use/any.test.ts'])].sort()
-const chosen = (...words: string[]) => choose(words, { stages, sets, files })
-const namesOf = (...words: string[]) => chosen(...words).map((stage) => stage.name)
-const filesOf = (...words: string[]) => chosen(...words).flatMap((stage) => stage.files)
+const chooseStages = (...args: string[]) => choose(args, { stages, sets, files })
+const listStageNames = (...args: string[]) => chooseStages(...args).map((stage) => stage.name)
+const listFiles = (...args: string[]) => chooseStages(...args).flatMap((stage) => stage.files)
 
 describe('the sets of tests', () => {
   it('npm test has no stage that installs Debian packages or needs root or Go', () => {
-    expect(namesOf('basic')).toEqual(['build', 'lint', 'types', 'unit'])
+    expect(listStageNames('basic')).toEqual(['build', 'lint', 'types', 'unit'])
   })
 
   it('continuous integration adds test:integration and test:e2e to npm test', () => {
-    expect(namesOf('integration')).toEqual([
+    expect(listStageNames('integration')).toEqual([
       'build',
       'tools',
       'system',
@@ -25,14 +25,16 @@ describe('the sets of tests', () => {
       'bundle',
       'real',
     ])
-    expect(namesOf('ci')).toEqual(expect.arrayContaining(namesOf('integration', 'e2e')))
-    expect(filesOf('ci')).toEqual(expect.arrayContaining(filesOf('integration', 'e2e')))
+    expect(listStageNames('ci')).toEqual(
+      expect.arrayContaining(listStageNames('integration', 'e2e')),
+    )
+    expect(listFiles('ci')).toEqual(expect.arrayContaining(listFiles('integration', 'e2e')))
   })
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('basic', 'ci')))
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/e2e', 'test/changes')))
-    expect([...filesOf('all'), ...filesOf('long')].sort()).toEqual(files)
+    expect(listFiles('all')).toEqual(expect.arrayContaining(listFiles('basic', 'ci')))
+    expect(listFiles('all')).toEqual(expect.arrayContaining(listFiles('test/e2e', 'test/changes')))
+    expect([...listFiles('all'), ...listFiles('long')].sort()).toEqual(files)
   })
 
   it('continuous integration covers the path to production, and compiles one version of Kubernetes', () => {
@@ -43,17 +45,17 @@ describe('the sets of tests', () => {
       'changes/unpinned-versions',
     ].map((name) => `test/${name}.test.ts`)
 
-    expect(filesOf('basic', 'ci')).toEqual(expect.arrayContaining(covered))
-    expect(namesOf('basic', 'ci')).not.toContain('old-bundle')
+    expect(listFiles('basic', 'ci')).toEqual(expect.arrayContaining(covered))
+    expect(listStageNames('basic', 'ci')).not.toContain('old-bundle')
   })
 
   it('an upgrade builds both versions first', () => {
-    expect(namesOf('upgrade')).toEqual(['build', 'tools', 'bundle', 'old-bundle', 'upgrade'])
+    expect(listStageNames('upgrade')).toEqual(['build', 'tools', 'bundle', 'old-bundle', 'upgrade'])
   })
 
   it('every stage comes after those that it needs', () => {
-    for (const [at, { needs = [] }] of stages.entries()) {
-      expect(stages.slice(0, at).map(({ name }) => name)).toEqual(expect.arrayContaining(needs))
+    for (const [index, { needs = [] }] of stages.entries()) {
+      expect(stages.slice(0, index).map(({ name }) => name)).toEqual(expect.arrayContaining(needs))
     }
   })
 
@@ -61,25 +63,25 @@ describe('the sets of tests', () => {
     for (const { start } of expectedSkips) {
       const [file, title = ''] = start.split(' > ')
       expect(readFileSync(file, 'utf8')).toContain(title.split(' ').slice(-2).join(' '))
-      expect(filesOf('basic', 'ci')).not.toContain(file)
+      expect(listFiles('basic', 'ci')).not.toContain(file)
     }
   })
 })
 
-describe('a word of the command line', () => {
+describe('a command-line argument', () => {
   it('selects one file, with what its stage needs', () => {
-    expect(namesOf('./test/e2e/undo.test.ts')).toEqual(['build', 'tools', 'bundle', 'lab'])
-    expect(filesOf('./test/e2e/undo.test.ts')).toEqual(['test/e2e/undo.test.ts'])
+    expect(listStageNames('./test/e2e/undo.test.ts')).toEqual(['build', 'tools', 'bundle', 'lab'])
+    expect(listFiles('./test/e2e/undo.test.ts')).toEqual(['test/e2e/undo.test.ts'])
   })
 
   it('selects a directory, and not one whose name starts the same', () => {
-    expect(filesOf('test/e2e/')).toEqual(filesOf('lab'))
+    expect(listFiles('test/e2e/')).toEqual(listFiles('lab'))
   })
 
   it.each(['labs', 'test/e2e/none.test.ts', 'constructor'])(
     'is refused if it selects nothing: %s',
-    (word) => {
-      expect(() => chosen('lint', word)).toThrow(`${word} selects no test`)
+    (arg) => {
+      expect(() => chooseStages('lint', arg)).toThrow(`${arg} selects no test`)
     },
   )
 

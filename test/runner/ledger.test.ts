@@ -12,11 +12,11 @@ const [a, b, c, d] = files
 const pass = outcome({ passed: 2, ms: 41_600 })
 const failure = outcome({ passed: 1, failures: ['it broke'], ms: 5000 })
 
-const clone = () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-ledger-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+const createRepository = () => {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-ledger-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
 
-  const root = join(folder, 'main')
+  const root = join(directory, 'main')
   mkdirSync(join(root, 'test'), { recursive: true })
 
   const git = (...args) =>
@@ -37,7 +37,7 @@ const clone = () => {
   const path = join(root, ledgerFile)
   const entries = () => (existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {})
   return {
-    folder,
+    directory,
     root,
     path,
     git,
@@ -50,67 +50,68 @@ const clone = () => {
 
 describe('the ledger', () => {
   it('keeps the last pass beside a later failure, until the next pass', () => {
-    const { ledger, entries, commit, first } = clone()
+    const { ledger, entries, commit, first } = createRepository()
     expect(ledger.begin(a)(pass)).toBeUndefined()
     expect(entries()).toEqual({ [a]: { passed: first, seconds: 42 } })
 
-    const second = commit()
+    const secondCommit = commit()
     ledger.begin(a)(failure)
-    expect(entries()).toEqual({ [a]: { passed: first, seconds: 42, failed: second } })
+    expect(entries()).toEqual({ [a]: { passed: first, seconds: 42, failed: secondCommit } })
 
     ledger.begin(a)({ ...pass, ms: 7000 })
-    expect(entries()).toEqual({ [a]: { passed: second, seconds: 7 } })
+    expect(entries()).toEqual({ [a]: { passed: secondCommit, seconds: 7 } })
   })
 
-  it('takes no file with a skipped test, and no file of npm test', () => {
-    const { ledger, entries } = clone()
+  it('records no file with a skipped test, and no file of npm test', () => {
+    const { ledger, entries } = createRepository()
     expect(ledger.begin(a)({ ...pass, skips: ['one case'] })).toContain('skipped')
     ledger.begin('test/unit.test.ts')(pass)
     expect(entries()).toEqual({})
   })
 
   it.each([a, 'test/new.ts'])(
-    'takes no result while %s differs from the commit, before or after the run',
-    (changed) => {
-      const { ledger, entries, root, git } = clone()
-      const begunClean = ledger.begin(b)
-      writeFileSync(join(root, changed), 'changed')
-      expect(begunClean(pass)).toBe(`${changed} is not committed`)
+    'records no result while %s differs from the commit, before or after the run',
+    (changedFile) => {
+      const { ledger, entries, root, git } = createRepository()
+      const finishCleanRun = ledger.begin(b)
+      writeFileSync(join(root, changedFile), 'changed')
+      expect(finishCleanRun(pass)).toBe(`${changedFile} is not committed`)
 
-      const begunChanged = ledger.begin(b)
+      const finishDirtyRun = ledger.begin(b)
       git('stash', '--include-untracked')
-      expect(begunChanged(failure)).toBe(`${changed} is not committed`)
+      expect(finishDirtyRun(failure)).toBe(`${changedFile} is not committed`)
       expect(entries()).toEqual({})
     },
   )
 
-  it('takes no result of a run that saw two commits', () => {
-    const { ledger, entries, commit } = clone()
+  it('records no result of a run that saw two commits', () => {
+    const { ledger, entries, commit } = createRepository()
     const record = ledger.begin(a)
     commit()
+
     expect(record(pass)).toContain('another commit')
     expect(entries()).toEqual({})
   })
 
   it('gets the results of another worktree, with the commit of that worktree', () => {
-    const { ledger, entries, folder, root, git, commit, first } = clone()
+    const { ledger, entries, directory, root, git, commit, first } = createRepository()
     git('worktree', 'add', '--detach', '../other')
     writeFileSync(join(root, 'test/new.test.ts'), '')
 
-    const second = commit()
+    const secondCommit = commit()
     openLedger(root, [...files, 'test/new.test.ts']).begin('test/new.test.ts')(pass)
     writeFileSync(join(root, 'unfinished'), '')
-    openLedger(join(folder, 'other'), files).begin(a)(pass)
+    openLedger(join(directory, 'other'), files).begin(a)(pass)
 
     expect(entries()).toEqual({
       [a]: { passed: first, seconds: 42 },
-      'test/new.test.ts': { passed: second, seconds: 42 },
+      'test/new.test.ts': { passed: secondCommit, seconds: 42 },
     })
     expect(ledger.stalest().at(-1).file).toBe(a)
   })
 
   it('forgets a file that is gone or has moved to npm test', () => {
-    const { ledger, entries, root, commit } = clone()
+    const { ledger, entries, root, commit } = createRepository()
     for (const file of files) ledger.begin(file)(pass)
     rmSync(join(root, a))
     commit()
@@ -119,9 +120,10 @@ describe('the ledger', () => {
     expect(Object.keys(entries())).toEqual([c, d])
   })
 
-  it('is left alone if it is damaged, and names the remedy', () => {
-    const { ledger, path } = clone()
+  it('is left alone if it is damaged, and names the fix', () => {
+    const { ledger, path } = createRepository()
     writeFileSync(path, '<<<<<<< HEAD')
+
     expect(() => ledger.begin(a)(pass)).toThrow(`git checkout HEAD -- ${ledgerFile}`)
     expect(readFileSync(path, 'utf8')).toBe('<<<<<<< HEAD')
   })
@@ -129,7 +131,7 @@ describe('the ledger', () => {
 
 describe('stale', () => {
   it('begins with what has failed, then what has never passed, then what is oldest', () => {
-    const { ledger, commit } = clone()
+    const { ledger, commit } = createRepository()
     ledger.begin(b)(pass)
     commit()
     for (const file of [a, d]) ledger.begin(file)(pass)
@@ -138,8 +140,8 @@ describe('stale', () => {
     expect(ledger.stalest().map(({ file }) => file)).toEqual([d, c, b, a])
   })
 
-  it('takes a pass at a commit that the clone does not have for the oldest', () => {
-    const { root, path, first } = clone()
+  it('treats a pass at a commit that the clone does not have as the oldest', () => {
+    const { root, path, first } = createRepository()
     writeFileSync(
       path,
       JSON.stringify({
@@ -153,15 +155,15 @@ describe('stale', () => {
 
   it('starts only what fits into the time that is left', async () => {
     let nowMs = 0
-    const ran = []
+    const ranFiles = []
 
     const run = async (file) => {
-      ran.push(file)
+      ranFiles.push(file)
       nowMs += 60_000
     }
 
     const entries = [{ file: a }, { file: b, seconds: 61 }, { file: c, seconds: 59 }, { file: d }]
     expect(await runStalest(entries, { minutes: 2, nowMs: () => nowMs, run })).toEqual([b, d])
-    expect(ran).toEqual([a, c])
+    expect(ranFiles).toEqual([a, c])
   })
 })

@@ -61,7 +61,7 @@ describe('the outcome of vitest', () => {
   })
 })
 
-describe('a program', () => {
+describe('a command', () => {
   const limitMs = 100_000
 
   it('fails unless it exits with 0', async () => {
@@ -70,7 +70,7 @@ describe('a program', () => {
     expect((await runProgram(['/nowhere'], { limitMs })).failure).toContain('ENOENT')
   })
 
-  it('fails at its limit even if it then exits with 0, and its children end', async () => {
+  it('fails at its limit even if it then exits with 0, and its children are stopped', async () => {
     const script = `trap 'exit 0' TERM; (trap '' TERM; exec sleep 600) & echo $! >${dir}/pid; wait`
     expect(await runProgram(['sh', '-c', script], { limitMs: 3000 })).toEqual({
       isLate: true,

@@ -17,10 +17,13 @@ const lab = {
   isNamed: true,
 }
 
-const [good, bad] = [outcome({ passed: 2 }), outcome({ passed: 1, failures: ['it broke'] })]
+const [passingOutcome, failingOutcome] = [
+  outcome({ passed: 2 }),
+  outcome({ passed: 1, failures: ['it broke'] }),
+]
 
 /** Each run of files takes a minute, and has the next of these outcomes. */
-const run = async (stages, outcomes, more = {}, earlier = []) => {
+const run = async (stages, outcomes, overrides = {}, earlierRows = []) => {
   let nowMs = 0
   const [calls, recorded] = [[], []]
   const context = {
@@ -38,18 +41,19 @@ const run = async (stages, outcomes, more = {}, earlier = []) => {
     runFiles: async (_, [file], limitMs) => {
       calls.push([file, limitMs / minute])
       nowMs += minute
-      return outcomes.shift() ?? good
+      return outcomes.shift() ?? passingOutcome
     },
-    ...more,
+    ...overrides,
   }
 
-  const rows = await runStages(stages, context, earlier)
+  const rows = await runStages(stages, context, earlierRows)
   return { ...sum(rows), rows, calls, recorded, lines: summary(rows, []).split('\n') }
 }
 
 describe('a second run', () => {
   it('is given to a file on machines in CI, and the totals say so', async () => {
-    const { calls, lines } = await run([lab], [bad])
+    const { calls, lines } = await run([lab], [failingOutcome])
+
     expect(calls.map(([file]) => file)).toEqual([a, a, b])
     expect(lines.slice(-2)).toEqual([
       `ran a second time, and only that run counts: ${a}`,
@@ -62,22 +66,30 @@ describe('a second run', () => {
   })
 
   it('is the last one', async () => {
-    expect((await run([lab], [bad, bad])).lines.at(-1)).toBe('3 passed, 1 failed, 0 skipped')
+    expect((await run([lab], [failingOutcome, failingOutcome])).lines.at(-1)).toBe(
+      '3 passed, 1 failed, 0 skipped',
+    )
   })
 
   it.each([
-    ['unit tests', unit, bad, {}],
-    ['a file without machines that runs alone', { ...unit, alone: true }, bad, {}],
-    ['a file that ran out of time', lab, { ...bad, isLate: true }, {}],
-    ['anything outside of CI', lab, bad, { isCi: false }],
-  ])('is not given to %s', async (_, stage, first, more) => {
-    expect(await run([stage], [first], more)).toMatchObject({ failures: ['it broke'], repeats: [] })
+    ['unit tests', unit, failingOutcome, {}],
+    ['a file without machines that runs alone', { ...unit, alone: true }, failingOutcome, {}],
+    ['a file that ran out of time', lab, { ...failingOutcome, isLate: true }, {}],
+    ['anything outside of CI', lab, failingOutcome, { isCi: false }],
+  ])('is not given to %s', async (_, stage, first, overrides) => {
+    expect(await run([stage], [first], overrides)).toMatchObject({
+      failures: ['it broke'],
+      repeats: [],
+    })
   })
 })
 
 describe('the ledger', () => {
   it('gets each file that runs alone, and only its first attempt', async () => {
-    const { recorded } = await run([unit, lab, { ...unit, alone: true }], [good, bad])
+    const { recorded } = await run(
+      [unit, lab, { ...unit, alone: true }],
+      [passingOutcome, failingOutcome],
+    )
     expect(recorded).toEqual([
       [a, 1, 1],
       [b, 0, 1],
@@ -86,24 +98,26 @@ describe('the ledger', () => {
   })
 
   it('does not get a file that the end of the whole run has cut short or left out', async () => {
-    expect((await run([lab], [{ ...bad, isLate: true }], { endMs: minute })).recorded).toEqual([])
+    expect(
+      (await run([lab], [{ ...failingOutcome, isLate: true }], { endMs: minute })).recorded,
+    ).toEqual([])
   })
 })
 
 describe('a skip', () => {
-  const skipping = () => [
+  const outcomesWithSkips = () => [
     outcome({ skips: ['test/x.test.ts > known case', 'test/x.test.ts > other'] }),
   ]
 
   it('fails in CI unless it is expected', async () => {
-    expect(await run([unit], skipping())).toMatchObject({
+    expect(await run([unit], outcomesWithSkips())).toMatchObject({
       skips: ['test/x.test.ts > known case'],
       failures: ['unexpected skip: test/x.test.ts > other'],
     })
   })
 
   it('is named elsewhere', async () => {
-    const { lines } = await run([unit], skipping(), { isCi: false })
+    const { lines } = await run([unit], outcomesWithSkips(), { isCi: false })
     expect(lines).toContain('test/x.test.ts > other')
     expect(lines.at(-1)).toBe('0 passed, 0 failed, 2 skipped')
   })
@@ -123,6 +137,7 @@ describe('a stage that others need', () => {
 
   it('stops them if it fails, and the others still run', async () => {
     const { calls, failures } = await run([bundle, lab, unit], [], { runProgram })
+
     expect(calls).toEqual([['test/x.test.ts', 20]])
     expect(failures).toEqual([
       'bundle: ran out of time',
@@ -138,15 +153,17 @@ describe('a stage that others need', () => {
   })
 })
 
-it('the end of the time limits a file, and fails those that have not started', async () => {
+it('the overall deadline limits a file, and fails those that have not started', async () => {
   const { calls, failures } = await run([lab], [], { endMs: minute })
+
   expect(calls).toEqual([[a, 1]])
   expect(failures).toEqual([expect.stringContaining(`${b}: not started`)])
 })
 
 it('a run that continues another keeps its failures, and counts what both need once', async () => {
-  const first = await run([bundle, unit], [bad])
+  const first = await run([bundle, unit], [failingOutcome])
   const second = await run([bundle, lab], [], {}, first.rows)
+
   expect(second.rows.map((row) => row.name)).toEqual(['bundle', 'unit', 'lab'])
   expect(second.lines.at(-1)).toBe('6 passed, 1 failed, 0 skipped')
 })
@@ -154,6 +171,7 @@ it('a run that continues another keeps its failures, and counts what both need o
 it('a run that continues another does not try again what failed there, and skips what needs it', async () => {
   const first = await run([bundle], [], { runProgram: async () => ({ failure: 'no space' }) })
   const second = await run([bundle, lab], [], { isCi: false }, first.rows)
+
   expect(second.calls).toEqual([])
   expect(second.lines.at(-1)).toBe('0 passed, 1 failed, 2 skipped')
 })

@@ -8,7 +8,7 @@ import { healthyObserved, voting } from '../check/support/healthy.js'
  * The files are output of guest/virtual-ip/pacemaker/facts.sh on three members with Corosync 3.1.7
  * and Pacemaker 2.1.5.
  */
-const factsOf = (state: string, machine: string, edit = (text: string) => text) => {
+const readFacts = (state: string, machine: string, edit = (text: string) => text) => {
   const text = readFileSync(
     new URL(`../fixtures/pacemaker-facts/${state}.txt`, import.meta.url),
     'utf8',
@@ -17,21 +17,22 @@ const factsOf = (state: string, machine: string, edit = (text: string) => text) 
   return parseBalancer(voting, machine, `unit active\n${edit(text)}`, []).facts
 }
 
-const all = ['cp-1', 'cp-2', 'cp-3']
+const memberNames = ['cp-1', 'cp-2', 'cp-3']
 
 describe('a balancer with Pacemaker', () => {
   it('reports its members, and that their traffic is encrypted', () => {
-    const vote = { quorate: true, seen: all, members: all, expected: 3 }
-    expect(factsOf('healthy', 'cp-1')).toMatchObject({
+    const vote = { quorate: true, seen: memberNames, members: memberNames, expected: 3 }
+
+    expect(readFacts('healthy', 'cp-1')).toMatchObject({
       standby: 'ready',
       vote,
       restrictions: [],
       encrypted: true,
     })
-    expect(factsOf('one-stopped', 'cp-1').vote).toEqual({ ...vote, seen: ['cp-1', 'cp-2'] })
-    expect(factsOf('healthy', 'cp-1', (text) => text.replace('= aes256', '= none')).encrypted).toBe(
-      false,
-    )
+    expect(readFacts('one-stopped', 'cp-1').vote).toEqual({ ...vote, seen: ['cp-1', 'cp-2'] })
+    expect(
+      readFacts('healthy', 'cp-1', (text) => text.replace('= aes256', '= none')).encrypted,
+    ).toBe(false)
   })
 
   it.each([
@@ -45,13 +46,13 @@ describe('a balancer with Pacemaker', () => {
       'the constraint cli-ban-quorate-ip-10.99.0.10-on-cp-3 keeps the address away',
     ],
     ['maintenance', 'cp-1', true, 'Pacemaker has the option maintenance-mode'],
-    ['no-proxy', 'cp-2', true, 'haproxy does not answer its health check'],
+    ['no-proxy', 'cp-2', true, 'haproxy does not respond to its health check'],
     ['frozen-based', 'cp-2', true, 'pacemaker-based is frozen'],
     ['frozen-corosync', 'cp-2', false, 'corosync is frozen'],
     ['stopped', 'cp-3', false, 'corosync is inactive'],
     ['minority', 'm-3', false, 'Corosync has no quorum'],
   ])('%s on %s: votes %s, %s', (state, machine, quorate, standby) => {
-    expect(factsOf(state, machine)).toMatchObject({ standby, vote: { quorate } })
+    expect(readFacts(state, machine)).toMatchObject({ standby, vote: { quorate } })
   })
 
   it.each([
@@ -59,7 +60,7 @@ describe('a balancer with Pacemaker', () => {
       'a daemon hangs without being stopped',
       'asked controller 0',
       'asked controller 124',
-      'Pacemaker does not answer',
+      'Pacemaker does not respond',
     ],
     ['a daemon is missing', /daemon pacemaker-execd .\n/, '', 'pacemaker-execd is not running'],
     [
@@ -80,34 +81,38 @@ describe('a balancer with Pacemaker', () => {
       'fail-count="1000000" migration-threshold=',
       expect.stringMatching(/has failed on it$/),
     ],
-  ])('is not ready if %s', (_, found, replacement, standby) => {
-    expect(factsOf('healthy', 'cp-1', (text) => text.replace(found, replacement)).standby).toEqual(
-      standby,
-    )
+  ])('is not ready if %s', (_, pattern, replacement, standby) => {
+    expect(
+      readFacts('healthy', 'cp-1', (text) => text.replace(pattern, replacement)).standby,
+    ).toEqual(standby)
   })
 
-  it('names the command that ends each restriction', () => {
-    const undo = (...given: Parameters<typeof factsOf>) =>
-      factsOf(...given).restrictions?.map((restriction) => restriction.undo)
+  it('names the command that lifts each restriction', () => {
+    const listUndoCommands = (...args: Parameters<typeof readFacts>) =>
+      readFacts(...args).restrictions?.map((restriction) => restriction.undo)
 
-    expect(undo('restricted', 'cp-2')).toEqual([
+    expect(listUndoCommands('restricted', 'cp-2')).toEqual([
       'crm_attribute --node cp-2 --name standby --delete',
     ])
-    expect(undo('restricted', 'cp-3')).toEqual([
+    expect(listUndoCommands('restricted', 'cp-3')).toEqual([
       'crm_resource --clear --resource quorate-ip-10.99.0.10',
     ])
-    expect(undo('maintenance', 'cp-1')).toEqual(['crm_attribute --name maintenance-mode --delete'])
-    expect(undo('no-proxy', 'cp-2')).toEqual([])
+    expect(listUndoCommands('maintenance', 'cp-1')).toEqual([
+      'crm_attribute --name maintenance-mode --delete',
+    ])
+    expect(listUndoCommands('no-proxy', 'cp-2')).toEqual([])
     expect(
-      undo('no-proxy', 'cp-2', (text) => text.replaceAll('quorate-turn-needs-proxy', 'mine')),
+      listUndoCommands('no-proxy', 'cp-2', (text) =>
+        text.replaceAll('quorate-turn-needs-proxy', 'mine'),
+      ),
     ).toEqual([`cibadmin --delete --xml-text '<rsc_location id="mine"/>'`])
   })
 
   it('is ready although it is preferred', () => {
-    const preferred = (text: string) =>
+    const withPreference = (text: string) =>
       text.replace(/status <ban .*\n/, '').replace(/cli-ban-(.*score=")-/, 'cli-prefer-$1')
 
-    expect(factsOf('restricted', 'cp-3', preferred)).toMatchObject({
+    expect(readFacts('restricted', 'cp-3', withPreference)).toMatchObject({
       standby: 'ready',
       restrictions: [{ blocks: false }],
     })
@@ -115,16 +120,16 @@ describe('a balancer with Pacemaker', () => {
 })
 
 it('status marks balancers that do not vote or cannot take over', () => {
-  const seen = healthyObserved(voting)
+  const observed = healthyObserved(voting)
   const states = [
-    factsOf('healthy', 'cp-1'),
-    factsOf('restricted', 'cp-2'),
-    factsOf('stopped', 'cp-3'),
+    readFacts('healthy', 'cp-1'),
+    readFacts('restricted', 'cp-2'),
+    readFacts('stopped', 'cp-3'),
   ]
 
-  seen.balancers = states.map((facts, i) => ({ ...facts, machine: `lb-${i + 1}` }))
+  observed.balancers = states.map((facts, i) => ({ ...facts, machine: `lb-${i + 1}` }))
   expect(
-    seen.balancers.map(({ machine }) => buildMarks(voting, seen).machines.get(machine)),
+    observed.balancers.map(({ machine }) => buildMarks(voting, observed).machines.get(machine)),
   ).toEqual([
     { level: 'good', notes: ['has the virtual IP'] },
     { level: 'warn', notes: ['cannot take over'] },

@@ -7,23 +7,23 @@ import { voting } from '../check/support/healthy.js'
 import { machine } from '../demo.js'
 import { baselineOf, fails, namesOf, planWith } from '../operate/baseline.js'
 
-const refused = (
+const listRefusals = (
   machines: string[],
-  more: Partial<Baseline>,
+  overrides: Partial<Baseline>,
   cluster: Cluster = voting,
 ): string[] =>
   namesOf(
     runPlanGuards(
       baselineOf(
         { kind: 'maintenance', machines, stops: machines, repairs: true },
-        { ...more, cluster },
+        { ...overrides, cluster },
       ),
       planWith(),
       {},
     ),
   )
 
-const five = {
+const fiveBalancers = {
   ...voting,
   machines: [
     ...voting.machines,
@@ -31,35 +31,38 @@ const five = {
   ],
 }
 
-const outside = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-2')]
-const dead = { connectionErrors: new Map([['lb-2', problemError('ssh-connection-failed')]]) }
+const outsideQuorum = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-2')]
+const unreachable = { connectionErrors: new Map([['lb-2', problemError('ssh-connection-failed')]]) }
 
 describe('the reboot of one of three balancers that vote', () => {
-  it('is allowed while all work', () => expect(refused(['lb-1', 'lb-2', 'lb-3'], {})).toEqual([]))
+  it('is allowed while all work', () =>
+    expect(listRefusals(['lb-1', 'lb-2', 'lb-3'], {})).toEqual([]))
 
-  it.each([dead, { checks: outside }])(
+  it.each([unreachable, { checks: outsideQuorum }])(
     'is refused while another is down, but not with five or with keepalived: %#',
-    (down) => {
-      expect(refused(['lb-1'], down)).toEqual(['replacement-is-down lb-1'])
-      expect(refused(['lb-1'], down, five)).toEqual([])
-      expect(refused(['lb-1'], down, { ...voting, balancer: 'haproxy-keepalived' })).toEqual([])
+    (outage) => {
+      expect(listRefusals(['lb-1'], outage)).toEqual(['replacement-is-down lb-1'])
+      expect(listRefusals(['lb-1'], outage, fiveBalancers)).toEqual([])
+      expect(listRefusals(['lb-1'], outage, { ...voting, balancer: 'haproxy-keepalived' })).toEqual(
+        [],
+      )
     },
   )
 
   it('is allowed for the one that is outside the quorum', () =>
-    expect(refused(['lb-2'], { checks: outside })).toEqual([]))
+    expect(listRefusals(['lb-2'], { checks: outsideQuorum })).toEqual([]))
 
   it('is refused if it cannot take over, but the majority needs its vote', () => {
     const checks = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-1', 'lb-2')]
-    expect(refused(['lb-1'], { checks })).toEqual(['replacement-is-down lb-1'])
-    expect(refused(['lb-1', 'lb-2'], { checks })).toEqual(['replacement-is-down lb-1'])
-    expect(refused(['lb-1'], { checks: [fails('virtual-ip/standby', 'lb-1')] })).toEqual([])
+    expect(listRefusals(['lb-1'], { checks })).toEqual(['replacement-is-down lb-1'])
+    expect(listRefusals(['lb-1', 'lb-2'], { checks })).toEqual(['replacement-is-down lb-1'])
+    expect(listRefusals(['lb-1'], { checks: [fails('virtual-ip/standby', 'lb-1')] })).toEqual([])
   })
 
   it.each(['virtual-ip/members', 'virtual-ip/standby'])(
     'is refused if %s fails for all',
-    (claim) => {
-      expect(refused(['lb-1'], { checks: [fails(claim, 'lb-1', 'lb-2', 'lb-3')] })).toEqual([
+    (checkId) => {
+      expect(listRefusals(['lb-1'], { checks: [fails(checkId, 'lb-1', 'lb-2', 'lb-3')] })).toEqual([
         'replacement-is-down lb-1',
       ])
     },

@@ -10,7 +10,10 @@ import {
   type Move,
 } from '../../src/virtual-ip/pacemaker/membership.js'
 
-const named = (n: number, at = n): MemberIdentity => ({ name: `lb-${n}`, address: `10.0.0.${at}` })
+const createMember = (n: number, octet = n): MemberIdentity => ({
+  name: `lb-${n}`,
+  address: `10.0.0.${octet}`,
+})
 
 const voters = (listed: readonly Member[]): string[] =>
   listed.filter(({ votes }) => votes > 0).map(({ address }) => address)
@@ -19,7 +22,7 @@ const isQuorate = ({ listed, present }: Membership): boolean =>
   voters(listed).filter((address) => present.includes(address)).length >=
   quorumSize(voters(listed).length)
 
-const after = ({ listed, present }: Membership, move: Move): Membership => {
+const applyMove = ({ listed, present }: Membership, move: Move): Membership => {
   if (move.kind === 'list') return { listed: move.members, present }
   if (move.kind === 'start') {
     return { listed, present: [...present, ...move.members.map(({ address }) => address)] }
@@ -32,22 +35,22 @@ const after = ({ listed, present }: Membership, move: Move): Membership => {
   }
 }
 
-/** The states on the way, at most `limit` moves far, and the move that is left. */
+/** Applies at most `limit` moves. Returns every state on the way, and the move that remains. */
 const walk = (
   start: Membership,
   desired: readonly MemberIdentity[],
-  silent: readonly string[] = [],
+  unreachable: readonly string[] = [],
   limit = 200,
 ) => {
   const startable = desired
     .map(({ address }) => address)
-    .filter((address) => !silent.includes(address))
+    .filter((address) => !unreachable.includes(address))
   const states = [start]
 
   for (let state = start; ; ) {
     const move = findNextMembershipMove(state, desired, startable)
     if (!move || move.kind === 'stuck' || states.length > limit) return { states, state, move }
-    state = after(state, move)
+    state = applyMove(state, move)
     states.push(state)
   }
 }
@@ -62,16 +65,19 @@ const files = fc
     maxLength: 8,
     selector: ([n]) => n,
   })
-  .map((all) => all.map(([n, moved]) => named(n, moved === 0 ? n + 1 : n)))
-  .filter((all) => new Set(all.map(({ address }) => address)).size === all.length)
+  .map((entries) => entries.map(([n, moved]) => createMember(n, moved === 0 ? n + 1 : n)))
+  .filter((members) => new Set(members.map(({ address }) => address)).size === members.length)
 
 const addresses = fc
   .uniqueArray(fc.integer({ min: 1, max: 10 }), { maxLength: 3 })
-  .map((all) => all.map((n) => `10.0.0.${n}`))
+  .map((octets) => octets.map((n) => `10.0.0.${n}`))
 
-const running = (file: readonly MemberIdentity[], dead: readonly string[] = []): Membership => ({
-  listed: file.map((one) => ({ ...one, votes: 1 })),
-  present: file.map(({ address }) => address).filter((address) => !dead.includes(address)),
+const runningMembership = (
+  file: readonly MemberIdentity[],
+  deadAddresses: readonly string[] = [],
+): Membership => ({
+  listed: file.map((member) => ({ ...member, votes: 1 })),
+  present: file.map(({ address }) => address).filter((address) => !deadAddresses.includes(address)),
 })
 
 it('no move loses the quorum or changes two votes, also with dead machines, after a kill and with another file', () => {
@@ -80,83 +86,104 @@ it('no move loses the quorum or changes two votes, also with dead machines, afte
     maxLength: 3,
   })
 
-  const property = fc.property(files, addresses, commands, (first, dead, all) => {
-    let now = running(first, dead)
-    for (const { file, moves } of all) {
-      const { states, state } = walk(now, file, dead, moves)
-      for (const [i, next] of states.slice(1).entries()) {
-        const before = states[i]
-        if (isQuorate(before)) expect(isQuorate(next)).toBe(true)
+  const property = fc.property(
+    files,
+    addresses,
+    commands,
+    (initialMembers, deadAddresses, runs) => {
+      let current = runningMembership(initialMembers, deadAddresses)
+      for (const { file, moves } of runs) {
+        const { states, state } = walk(current, file, deadAddresses, moves)
+        for (const [i, next] of states.slice(1).entries()) {
+          const before = states[i]
+          if (isQuorate(before)) expect(isQuorate(next)).toBe(true)
 
-        const [a, b] = [voters(before.listed), voters(next.listed)]
-        expect(
-          [...a.filter((one) => !b.includes(one)), ...b.filter((one) => !a.includes(one))].length,
-        ).toBeLessThan(2)
-
-        // The higher quorum can count before the new vote does.
-        if (b.length > a.length && a.length > 1) {
+          const [votersBefore, votersAfter] = [voters(before.listed), voters(next.listed)]
           expect(
-            isQuorate({
-              listed: next.listed,
-              present: before.present.filter((one) => a.includes(one)),
-            }),
-          ).toBe(true)
+            [
+              ...votersBefore.filter((address) => !votersAfter.includes(address)),
+              ...votersAfter.filter((address) => !votersBefore.includes(address)),
+            ].length,
+          ).toBeLessThan(2)
+
+          // The higher quorum can count before the new vote does.
+          if (votersAfter.length > votersBefore.length && votersBefore.length > 1) {
+            expect(
+              isQuorate({
+                listed: next.listed,
+                present: before.present.filter((address) => votersBefore.includes(address)),
+              }),
+            ).toBe(true)
+          }
+
+          for (const key of ['name', 'address']) {
+            expect(new Set(next.listed.map((member) => member[key])).size).toBe(next.listed.length)
+          }
         }
 
-        for (const key of ['name', 'address']) {
-          expect(new Set(next.listed.map((one) => one[key])).size).toBe(next.listed.length)
-        }
+        current = state
       }
-
-      now = state
-    }
-  })
+    },
+  )
 
   fc.assert(property, { seed: 1, numRuns: 400 })
 })
 
 it('the moves end with the balancers of the file, if two running members stay', () => {
-  const property = fc.property(files, addresses, files, (first, dead, desired) => {
-    const start = running(first, dead)
-    fc.pre(
-      first.filter(
-        (one) =>
-          start.present.includes(one.address) &&
-          desired.some((other) => isSameCorosyncMember(one, other)),
-      ).length >= 2,
-    )
+  const property = fc.property(
+    files,
+    addresses,
+    files,
+    (initialMembers, deadAddresses, desired) => {
+      const start = runningMembership(initialMembers, deadAddresses)
+      fc.pre(
+        initialMembers.filter(
+          (member) =>
+            start.present.includes(member.address) &&
+            desired.some((other) => isSameCorosyncMember(member, other)),
+        ).length >= 2,
+      )
 
-    const { state, move } = walk(start, desired)
-    expect(move).toBeUndefined()
-    expect(new Set(state.listed)).toEqual(new Set(running(desired).listed))
-    expect(new Set(state.present)).toEqual(new Set(running(desired).present))
-  })
+      const { state, move } = walk(start, desired)
+      expect(move).toBeUndefined()
+      expect(new Set(state.listed)).toEqual(new Set(runningMembership(desired).listed))
+      expect(new Set(state.present)).toEqual(new Set(runningMembership(desired).present))
+    },
+  )
 
   fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
-const three = [1, 2, 3].map((n) => named(n))
+const threeMembers = [1, 2, 3].map((n) => createMember(n))
 
 it('a dead member leaves the list before its successor with the same name enters it', () => {
-  const { states } = walk(running(three, ['10.0.0.3']), [named(1), named(2), named(3, 4)])
-  const shown = states.map(
+  const { states } = walk(runningMembership(threeMembers, ['10.0.0.3']), [
+    createMember(1),
+    createMember(2),
+    createMember(3, 4),
+  ])
+  const summaries = states.map(
     ({ listed, present }) => `${listed.map(({ votes }) => votes).join('')} ${present.length}`,
   )
 
-  expect(shown).toEqual(['111 2', '11 2', '110 2', '110 3', '111 3'])
+  expect(summaries).toEqual(['111 2', '11 2', '110 2', '110 3', '111 3'])
 })
 
 it('the last of three members gets a quorum again when the two dead ones are replaced', () => {
   const { state } = walk(
-    running(three, ['10.0.0.2', '10.0.0.3']),
-    [1, 4, 5].map((n) => named(n)),
+    runningMembership(threeMembers, ['10.0.0.2', '10.0.0.3']),
+    [1, 4, 5].map((n) => createMember(n)),
   )
 
   expect(voters(state.listed)).toEqual(['10.0.0.1', '10.0.0.4', '10.0.0.5'])
 })
 
 it('a running member does not leave while the quorum needs it', () => {
-  const { states, move } = walk(running(three, ['10.0.0.2']), three.slice(0, 2), ['10.0.0.2'])
+  const { states, move } = walk(
+    runningMembership(threeMembers, ['10.0.0.2']),
+    threeMembers.slice(0, 2),
+    ['10.0.0.2'],
+  )
   expect([states.length, move]).toEqual([
     1,
     { kind: 'stuck', reason: 'without lb-3, only 1 of 3 members would vote' },

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
 
-/** Answers with what the programs printed on real members. */
-const recorded = `answer() { printf '%s\\n' "$FACTS" | sed -n "s/^$1 //p"; echo "$FACTS" | grep -qx "asked $1 0"; }
-crm_node() { answer controller; }
-crm_mon() { answer status; }
+/** Shell functions that replay what Pacemaker's tools printed on real members. */
+const replayStubs = `replay() { printf '%s\\n' "$FACTS" | sed -n "s/^$1 //p"; echo "$FACTS" | grep -qx "asked $1 0"; }
+crm_node() { replay controller; }
+crm_mon() { replay status; }
 `
 
 it.each([
@@ -28,7 +28,7 @@ it.each([
 
   const { status } = spawnSync(
     'sh',
-    ['-c', recorded + guestFile('virtual-ip/pacemaker/ready.sh')],
+    ['-c', replayStubs + guestFile('virtual-ip/pacemaker/ready.sh')],
     {
       env: { PATH: process.env.PATH, FACTS, MACHINE },
     },

@@ -1,4 +1,4 @@
-import { expect, describe as group, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { validateEndpointChange } from '../../src/config/endpoint-move.js'
 import { loadCluster } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
@@ -6,20 +6,25 @@ import type { BalancerKind, Cluster } from '../../src/model/cluster.js'
 import { getProblemTexts } from '../../src/model/codes.js'
 import { namesOf } from '../operate/baseline.js'
 
-interface Wish {
+interface ClusterOptions {
   /** One letter for each balancer. */
   zones: string
   kind?: BalancerKind
   addresses?: string[]
-  more?: string
+  extraYaml?: string
 }
 
-const load = ({ zones, kind = 'haproxy-pacemaker', addresses = [], more = '' }: Wish) => {
-  const planes = [...'abc'].map(
+const load = ({
+  zones,
+  kind = 'haproxy-pacemaker',
+  addresses = [],
+  extraYaml = '',
+}: ClusterOptions) => {
+  const controlPlanes = [...'abc'].map(
     (zone, i) =>
       `{ name: cp-${i}, address: 10.0.0.${i + 21}, zone: ${zone}, roles: [control-plane, etcd, worker] }`,
   )
-  const own = [...zones].map(
+  const balancers = [...zones].map(
     (zone, i) =>
       `{ name: lb-${i}, address: ${addresses[i] ?? `10.0.0.${i + 31}`}, zone: ${zone}, roles: [balancer] }`,
   )
@@ -30,33 +35,33 @@ metadata: { name: x }
 spec:
   balancer: ${kind}
   network: { machineSubnet: 10.0.0.0/14 }
-  machines: [${[...planes, ...own].join(', ')}]
+  machines: [${[...controlPlanes, ...balancers].join(', ')}]
   endpoint:
     address: 10.0.0.10
-${more}`
+${extraYaml}`
 
   return loadCluster(text, 'x.yaml')
 }
 
-const found = (wish: Wish): string[] =>
-  load(wish).problems.map((problem) => {
+const listProblems = (options: ClusterOptions): string[] =>
+  load(options).problems.map((problem) => {
     const { message, remedy } = getProblemTexts(problem)
     expect(`${message} ${remedy}`).not.toMatch(/\{\w+\}|undefined/)
     return `${problem.severity} ${problem.code} ${problem.at?.path}: ${message}`
   })
 
-const clusterOf = (wish: Wish): Cluster =>
-  load(wish).cluster ?? expect.unreachable(found(wish).join())
+const buildCluster = (options: ClusterOptions): Cluster =>
+  load(options).cluster ?? expect.unreachable(listProblems(options).join())
 
-group('a cluster file with Pacemaker', () => {
+describe('a cluster file with Pacemaker', () => {
   it.each(['abc', 'abcab'])('has no problem with balancers in the zones %s', (zones) =>
-    expect(found({ zones })).toEqual([]),
+    expect(listProblems({ zones })).toEqual([]),
   )
 
   it.each(['', 'a', 'ab'])(
     'is refused with the reason, and nothing else, with balancers in the zones "%s"',
     (zones) => {
-      expect(found({ zones })).toEqual([
+      expect(listProblems({ zones })).toEqual([
         expect.stringMatching(
           /^error Q1671 spec.balancer: .* needs 3 or more .* no majority is left/,
         ),
@@ -65,29 +70,29 @@ group('a cluster file with Pacemaker', () => {
   )
 
   it('is refused with more than 16 balancers', () => {
-    expect(found({ zones: 'abc'.repeat(6) })).toEqual([
+    expect(listProblems({ zones: 'abc'.repeat(6) })).toEqual([
       expect.stringMatching(/^error Q1404 .* at most 16/),
     ])
   })
 
   it('has a warning for an even number, which keepalived has not', () => {
-    expect(found({ zones: 'abcd' })).toEqual([
+    expect(listProblems({ zones: 'abcd' })).toEqual([
       expect.stringMatching(/^warning Q1672 .* 4 balancers survive the loss of 1, the same as 3/),
     ])
-    expect(found({ zones: 'abcd', kind: 'haproxy-keepalived' })).toEqual([])
+    expect(listProblems({ zones: 'abcd', kind: 'haproxy-keepalived' })).toEqual([])
   })
 
   it('does not survive a zone with the majority, which keepalived does', () => {
-    expect(found({ zones: 'aab' })).toEqual([
+    expect(listProblems({ zones: 'aab' })).toEqual([
       expect.stringMatching(/^warning Q1673 spec.machines\[4\].zone: zone a has 2 of 3 balancers/),
     ])
-    expect(survivesLoss(clusterOf({ zones: 'aab' }), 'zone').loses).toEqual([
+    expect(survivesLoss(buildCluster({ zones: 'aab' }), 'zone').loses).toEqual([
       { name: 'a', what: expect.stringMatching(/1 of 3 left/) },
     ])
-    expect(survivesLoss(clusterOf({ zones: 'aab' }), 'machine').survives).toBe(true)
-    expect(found({ zones: 'aab', kind: 'haproxy-keepalived' })).toEqual([])
+    expect(survivesLoss(buildCluster({ zones: 'aab' }), 'machine').survives).toBe(true)
+    expect(listProblems({ zones: 'aab', kind: 'haproxy-keepalived' })).toEqual([])
     expect(
-      survivesLoss(clusterOf({ zones: 'aab', kind: 'haproxy-keepalived' }), 'zone').survives,
+      survivesLoss(buildCluster({ zones: 'aab', kind: 'haproxy-keepalived' }), 'zone').survives,
     ).toBe(true)
   })
 
@@ -95,26 +100,26 @@ group('a cluster file with Pacemaker', () => {
     ['10.1.0.31', /^error Q1674 spec.machines\[4\].address: .* node ID 31, which lb-0 has too$/],
     ['10.1.0.0', /^error Q1674 .* node ID 0, which Corosync reserves$/],
   ])('is refused with a balancer at %s', (address, message) => {
-    const wish = { zones: 'abc', addresses: ['10.0.0.31', address] }
-    expect(found(wish)).toEqual([expect.stringMatching(message)])
-    expect(found({ ...wish, kind: 'haproxy-keepalived' })).toEqual([])
+    const options = { zones: 'abc', addresses: ['10.0.0.31', address] }
+    expect(listProblems(options)).toEqual([expect.stringMatching(message)])
+    expect(listProblems({ ...options, kind: 'haproxy-keepalived' })).toEqual([])
   })
 
   it('needs no router IDs', () => {
-    const more = '    also: [{ address: 10.0.0.9, virtualRouterId: 7 }]\n  virtualRouterId: 7'
-    expect(found({ zones: 'abc', more })).toEqual([])
-    expect(found({ zones: 'abc', more, kind: 'haproxy-keepalived' })).toEqual([
+    const extraYaml = '    also: [{ address: 10.0.0.9, virtualRouterId: 7 }]\n  virtualRouterId: 7'
+    expect(listProblems({ zones: 'abc', extraYaml })).toEqual([])
+    expect(listProblems({ zones: 'abc', extraYaml, kind: 'haproxy-keepalived' })).toEqual([
       expect.stringContaining('Q1209'),
     ])
 
     const withId = (kind: BalancerKind, id: number): Cluster =>
-      clusterOf({ zones: 'abc', kind, more: `  virtualRouterId: ${id}` })
+      buildCluster({ zones: 'abc', kind, extraYaml: `  virtualRouterId: ${id}` })
 
-    const changed = (from: BalancerKind, to: BalancerKind): string[] =>
+    const validateChange = (from: BalancerKind, to: BalancerKind): string[] =>
       namesOf(validateEndpointChange(withId(from, 1), withId(to, 2)))
 
-    expect(changed('haproxy-pacemaker', 'haproxy-pacemaker')).toEqual([])
-    expect(changed('haproxy-pacemaker', 'haproxy-keepalived')).toEqual([])
-    expect(changed('nginx-keepalived', 'haproxy-keepalived')).toEqual(['router-id-in-use'])
+    expect(validateChange('haproxy-pacemaker', 'haproxy-pacemaker')).toEqual([])
+    expect(validateChange('haproxy-pacemaker', 'haproxy-keepalived')).toEqual([])
+    expect(validateChange('nginx-keepalived', 'haproxy-keepalived')).toEqual(['router-id-in-use'])
   })
 })

@@ -5,25 +5,25 @@ import { expect, it } from 'vitest'
 const src = resolve(import.meta.dirname, '../../src')
 
 /**
- * The managers, the values of `spec.balancer`, and code about the programs on other people's hosts.
+ * The managers, the values of `spec.balancer`, and code for clusters that quorate did not build.
  */
-const mayAsk =
-  /^(virtual-ip|doctor|discover|features\/takeover\/adopt)\/|^(model\/(cluster|proxy|survey|observation)|config\/defaults|operate\/reconcile\/observed-files|features\/takeover\/steps\/balancers)\.ts$/
+const mayDependOnManager =
+  /^(virtual-ip|doctor|discover|features\/takeover\/adopt)\/|^(model\/(cluster|proxy|discovery|observation)|config\/defaults|operate\/backup\/observed-files|features\/takeover\/steps\/balancers)\.ts$/
 
-/** Texts for users, the words of logs, and a unit whose `Before=` is the same in all clusters. */
-const mayName =
+/** Texts for users, log patterns, and a unit whose `Before=` is the same in all clusters. */
+const mayNameManager =
   /^(model\/codes|cli\/commands|log-filter)\/|^features\/\w+\/problems\.ts$|^(config\/(init|v1alpha1)|render\/routes)\.ts$/
 
-const names = /keepalived|pacemaker|corosync/i
+const managerNames = /keepalived|pacemaker|corosync/i
 
-const questions = [
+const dependencyPatterns = [
   /virtual-ip\/(keepalived|pacemaker)\//,
   /([=!]==|case|With\(|includes\() ?'[\w-]*(keepalived|pacemaker)/i,
-  /[mM]anager(Of\([^)]*\))?\??\.(id|title) [=!]== '/,
+  /[mM]anager(\([^)]*\))?\??\.(id|title) [=!]== '/,
 ]
 
-const code = readdirSync(src, { recursive: true, encoding: 'utf8' })
-  .filter((file) => /\.tsx?$/.test(file) && !mayAsk.test(file))
+const codeLines = readdirSync(src, { recursive: true, encoding: 'utf8' })
+  .filter((file) => /\.tsx?$/.test(file) && !mayDependOnManager.test(file))
   .flatMap((file) =>
     readFileSync(join(src, file), 'utf8')
       .split('\n')
@@ -32,17 +32,19 @@ const code = readdirSync(src, { recursive: true, encoding: 'utf8' })
       ),
   )
 
-it('no other code asks which program moves the virtual IP', () => {
-  expect(code.filter(({ text }) => text.includes('getVipManager(')).length).toBeGreaterThan(5)
+it('no other code depends on which manager moves the virtual IP', () => {
+  expect(codeLines.filter(({ text }) => text.includes('getVipManager(')).length).toBeGreaterThan(5)
   expect(
-    code
-      .filter(({ text }) => questions.some((question) => question.test(text)))
+    codeLines
+      .filter(({ text }) => dependencyPatterns.some((pattern) => pattern.test(text)))
       .map(({ at }) => at),
   ).toEqual([])
 })
 
-it('no other code names one, except in texts for users', () => {
+it('no other code names a manager, except in texts for users', () => {
   expect(
-    code.filter(({ file, text }) => !mayName.test(file) && names.test(text)).map(({ at }) => at),
+    codeLines
+      .filter(({ file, text }) => !mayNameManager.test(file) && managerNames.test(text))
+      .map(({ at }) => at),
   ).toEqual([])
 })

@@ -6,74 +6,81 @@ import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { encryption, ip, kubeconfig, kubeletConf, served, sound } from './surveys.js'
 
-const on = (discovery, name) => discovery.hosts.find((host) => host.name === name)
+const getHost = (discovery, name) => discovery.hosts.find((host) => host.name === name)
 
-const write = (discovery, name, path, text) =>
+const writeFile = (discovery, name, path, text) =>
   Object.assign(
-    on(discovery, name).files.find((file) => file.path === path),
+    getHost(discovery, name).files.find((file) => file.path === path),
     { text },
   )
 
-const serve = async (discovery, name, ...how) =>
-  on(discovery, name).live.certificates.splice(0, 1, ...(await served(...how)))
+const replaceCertificate = async (discovery, name, ...args) =>
+  getHost(discovery, name).live.certificates.splice(0, 1, ...(await served(...args)))
 
-const stop = (discovery, name) =>
-  on(discovery, name).live.stopped.push(on(discovery, name).live.processes.pop())
+const stopLastProcess = (discovery, name) =>
+  getHost(discovery, name).live.stopped.push(getHost(discovery, name).live.processes.pop())
 
-const release = (discovery) => on(discovery, 'lb-1').live.addresses.eth0.pop()
+const releaseVip = (discovery) => getHost(discovery, 'lb-1').live.addresses.eth0.pop()
 
-const without = (discovery, ...names) => {
+const removeHosts = (discovery, ...names) => {
   discovery.hosts = discovery.hosts.filter(({ name }) => !names.includes(name))
   discovery.api.nodes = discovery.api.nodes.filter(({ metadata }) => !names.includes(metadata.name))
   discovery.api.pods = discovery.api.pods.filter(({ spec }) => !names.includes(spec.nodeName))
 }
 
-const record = (discovery, endpoint) => {
+const recordEndpoint = (discovery, endpoint) => {
   discovery.api.configMaps['kubeadm-config'] = {
     ClusterConfiguration: `controlPlaneEndpoint: ${endpoint}`,
   }
   discovery.endpoint = discoverEndpoint(discovery)
 }
 
-const first = kubeconfig(`${ip(21)}:6443`)
+const pinnedKubeconfig = kubeconfig(`${ip(21)}:6443`)
 const otherKeys = { '/pki/sa.key': 'other', '/pki/sa.pub': 'other' }
 
-/** What is changed in a sound cluster, and the findings as `severity rule host`. */
+/** What is changed in a healthy cluster, and the findings as `severity rule host`. */
 const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
   nothing: [() => {}],
-  'only the API is known': [(s) => s.hosts.splice(0)],
+  'only the API is known': [(discovery) => discovery.hosts.splice(0)],
   'the login may read nothing': [
-    (s) => Object.assign(s, { hosts: [], api: { server: s.api.server, configMaps: {} } }),
+    (discovery) =>
+      Object.assign(discovery, {
+        hosts: [],
+        api: { server: discovery.api.server, configMaps: {} },
+      }),
   ],
   'a worker names a control plane': [
-    (s) => write(s, 'w-1', kubeletConf, first),
+    (discovery) => writeFile(discovery, 'w-1', kubeletConf, pinnedKubeconfig),
     'error pinned-component w-1',
   ],
   'a worker names a control plane by its name': [
-    (s) => write(s, 'w-1', kubeletConf, kubeconfig('cp-2:6443')),
+    (discovery) => writeFile(discovery, 'w-1', kubeletConf, kubeconfig('cp-2:6443')),
     'error pinned-component w-1',
   ],
   'a worker uses a name with all API servers': [
-    (s) => {
-      write(s, 'w-1', kubeletConf, kubeconfig('api:6443'))
-      on(s, 'w-1').live.resolved.api = [21, 22, 23].map(ip)
+    (discovery) => {
+      writeFile(discovery, 'w-1', kubeletConf, kubeconfig('api:6443'))
+      getHost(discovery, 'w-1').live.resolved.api = [21, 22, 23].map(ip)
     },
   ],
   'a control plane names another': [
-    (s) => write(s, 'cp-2', kubeletConf, first),
+    (discovery) => writeFile(discovery, 'cp-2', kubeletConf, pinnedKubeconfig),
     'error pinned-component cp-2',
   ],
   'kube-proxy names a control plane': [
-    (s) => Object.assign(s.api.configMaps['kube-proxy'], { 'kubeconfig.conf': first }),
+    (discovery) =>
+      Object.assign(discovery.api.configMaps['kube-proxy'], {
+        'kubeconfig.conf': pinnedKubeconfig,
+      }),
     'error pinned-component',
   ],
   'a network plugin names a control plane': [
-    (s) => {
+    (discovery) => {
       const env = [
         { name: 'KUBERNETES_SERVICE_HOST', value: ip(21) },
         { name: 'KUBERNETES_SERVICE_PORT', value: '6443' },
       ]
-      s.api.daemonSets.push({
+      discovery.api.daemonSets.push({
         metadata: { name: 'net' },
         spec: { template: { spec: { containers: [{ env }] } } },
       })
@@ -81,48 +88,58 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
     'error pinned-component',
   ],
   'admin.conf names another control plane': [
-    (s) => write(s, 'cp-2', '/etc/kubernetes/admin.conf', first),
+    (discovery) => writeFile(discovery, 'cp-2', '/etc/kubernetes/admin.conf', pinnedKubeconfig),
     'warning pinned-user cp-2',
   ],
   'the given kubeconfig names a control plane': [
-    (s) => Object.assign(s, { hosts: [], api: { ...s.api, server: `https://${ip(22)}:6443` } }),
+    (discovery) =>
+      Object.assign(discovery, {
+        hosts: [],
+        api: { ...discovery.api, server: `https://${ip(22)}:6443` },
+      }),
     'warning pinned-user',
   ],
   'DNS is on one node': [
-    (s) => Object.assign(s.api.pods[1].spec, { nodeName: 'cp-1' }),
+    (discovery) => Object.assign(discovery.api.pods[1].spec, { nodeName: 'cp-1' }),
     'warning dns-on-one-node cp-1',
   ],
   'two members share a zone': [
-    (s) => Object.assign(s.api.nodes[1].metadata.labels, { 'topology.kubernetes.io/zone': 'z21' }),
+    (discovery) =>
+      Object.assign(discovery.api.nodes[1].metadata.labels, {
+        'topology.kubernetes.io/zone': 'z21',
+      }),
     'warning quorum-in-one-zone',
   ],
-  'one control plane': [(s) => without(s, 'cp-2', 'cp-3'), 'error too-few-control-planes cp-1'],
+  'one control plane': [
+    (discovery) => removeHosts(discovery, 'cp-2', 'cp-3'),
+    'error too-few-control-planes cp-1',
+  ],
   'two control planes, seen through the API': [
-    (s) => without(s, 'cp-3') ?? s.hosts.splice(0),
+    (discovery) => removeHosts(discovery, 'cp-3') ?? discovery.hosts.splice(0),
     'error too-few-control-planes',
   ],
-  'a certificate ends in a week': [
-    (s) => serve(s, 'cp-2', undefined, 7),
+  'a certificate expires in a week': [
+    (discovery) => replaceCertificate(discovery, 'cp-2', undefined, 7),
     'warning certificate-ends cp-2',
   ],
-  'a certificate has ended': [
-    (s) => serve(s, 'cp-2', undefined, -1),
+  'a certificate has expired': [
+    (discovery) => replaceCertificate(discovery, 'cp-2', undefined, -1),
     'error certificate-ends cp-2',
   ],
-  'an old copy has ended': [
-    async (s) =>
-      on(s, 'cp-2').live.certificates.push({
+  'an old copy has expired': [
+    async (discovery) =>
+      getHost(discovery, 'cp-2').live.certificates.push({
         ...(await served(undefined, -1))[0],
         path: '/pki/old.crt',
       }),
   ],
   'a certificate lacks the virtual IP': [
-    (s) => serve(s, 'cp-3', ['10.96.0.1']),
+    (discovery) => replaceCertificate(discovery, 'cp-3', ['10.96.0.1']),
     'error certificate-lacks-name cp-3',
   ],
   'another CA': [
-    async (s) =>
-      on(s, 'cp-1').live.certificates.splice(
+    async (discovery) =>
+      getHost(discovery, 'cp-1').live.certificates.splice(
         1,
         1,
         ...parseDiscoveredCertificates('/pki/ca.crt', (await TestCa.make(3000)).ca),
@@ -130,56 +147,61 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
     'error keys-differ cp-1',
   ],
   'another key for tokens': [
-    (s) => Object.assign(on(s, 'cp-2').live.digests, otherKeys),
+    (discovery) => Object.assign(getHost(discovery, 'cp-2').live.digests, otherKeys),
     'error keys-differ cp-2',
   ],
   'the key for tokens is being replaced': [
-    (s) => {
-      Object.assign(on(s, 'cp-2').live.digests, otherKeys)
-      for (const { live } of s.hosts) live.publicKeys['/pki/sa.pub'] = 2
+    (discovery) => {
+      Object.assign(getHost(discovery, 'cp-2').live.digests, otherKeys)
+      for (const { live } of discovery.hosts) live.publicKeys['/pki/sa.pub'] = 2
     },
   ],
   'another key for Secrets': [
-    (s) => write(s, 'cp-3', '/pki/keys', encryption('b', 'a')),
+    (discovery) => writeFile(discovery, 'cp-3', '/pki/keys', encryption('b', 'a')),
     'error keys-differ cp-3',
   ],
-  'a key for Secrets is being added': [(s) => write(s, 'cp-3', '/pki/keys', encryption('a', 'b'))],
+  'a key for Secrets is being added': [
+    (discovery) => writeFile(discovery, 'cp-3', '/pki/keys', encryption('a', 'b')),
+  ],
   'two holders': [
-    (s) => on(s, 'lb-2').live.addresses.eth0.push(`${ip(10)}/32`),
+    (discovery) => getHost(discovery, 'lb-2').live.addresses.eth0.push(`${ip(10)}/32`),
     'error virtual-ip-holders',
   ],
-  'no holder': [release, 'error virtual-ip-holders'],
+  'no holder': [releaseVip, 'error virtual-ip-holders'],
   'a holder that was not found': [
-    (s) => release(s) && Object.assign(on(s, 'w-1').live.neighbours, { [ip(10)]: 'aa' }),
+    (discovery) =>
+      releaseVip(discovery) &&
+      Object.assign(getHost(discovery, 'w-1').live.neighbours, { [ip(10)]: 'aa' }),
   ],
   'a holder without keepalived': [
-    (s) => stop(s, 'lb-1'),
+    (discovery) => stopLastProcess(discovery, 'lb-1'),
     'error virtual-ip-holders lb-1',
     'warning not-running lb-1',
   ],
   'a standby without keepalived': [
-    (s) => on(s, 'lb-2').live.processes.pop(),
+    (discovery) => getHost(discovery, 'lb-2').live.processes.pop(),
     'warning not-running lb-2',
   ],
   'a proxy that is not enabled': [
-    (s) => Object.assign(on(s, 'lb-2').live.units['haproxy.service'], { enabled: false }),
+    (discovery) =>
+      Object.assign(getHost(discovery, 'lb-2').live.units['haproxy.service'], { enabled: false }),
     'warning not-running lb-2',
   ],
   'the endpoint is one host': [
-    (s) => {
-      without(s, 'lb-2')
-      on(s, 'lb-1').files.pop()
-      on(s, 'lb-1').live.addresses.eth0 = [`${ip(10)}/24`]
+    (discovery) => {
+      removeHosts(discovery, 'lb-2')
+      getHost(discovery, 'lb-1').files.pop()
+      getHost(discovery, 'lb-1').live.addresses.eth0 = [`${ip(10)}/24`]
     },
     'error one-load-balancer lb-1',
   ],
-  'kubeadm has recorded the endpoint in use': [(s) => record(s, ip(10))],
+  'kubeadm has recorded the endpoint in use': [(discovery) => recordEndpoint(discovery, ip(10))],
   'kubeadm has recorded a previous endpoint': [
-    (s) => record(s, `${ip(11)}:6443`),
+    (discovery) => recordEndpoint(discovery, `${ip(11)}:6443`),
     'warning outdated-endpoint-record',
   ],
   'a node has the virtual IP': [
-    (s) => Object.assign(s.api.nodes[3].status.addresses[0], { address: ip(10) }),
+    (discovery) => Object.assign(discovery.api.nodes[3].status.addresses[0], { address: ip(10) }),
     'warning node-has-virtual-ip w-1',
   ],
 }
@@ -189,27 +211,31 @@ it.each(Object.entries(cases))('%s', async (_, [change, ...expected]) => {
   await change(discovery)
 
   const { findings, unexamined } = diagnoseDiscovery(discovery)
-  const live = findings.filter(({ rule }) => rule.startsWith('cluster/'))
+  const liveFindings = findings.filter(({ rule }) => rule.startsWith('cluster/'))
+
   expect(
-    live.map(({ severity, rule, host = '' }) => `${severity} ${rule.slice(8)} ${host}`.trim()),
+    liveFindings.map(({ severity, rule, host = '' }) =>
+      `${severity} ${rule.slice(8)} ${host}`.trim(),
+    ),
   ).toEqual(expected)
   expect(unexamined.filter(({ what }) => what.startsWith('rule '))).toEqual([])
 })
 
 it('every live rule has a case', () => {
   const covered = Object.values(cases).flatMap(([, ...expected]) =>
-    expected.map((one) => `cluster/${one.split(' ')[1]}`),
+    expected.map((summary) => `cluster/${summary.split(' ')[1]}`),
   )
   expect([...new Set(covered)].sort()).toEqual(liveRules.map(({ id }) => id).sort())
 })
 
 it('a pinned kubelet gets its line and the endpoint', () => {
   const discovery = sound()
-  write(discovery, 'w-1', kubeletConf, first)
+  writeFile(discovery, 'w-1', kubeletConf, pinnedKubeconfig)
 
   const finding = diagnoseDiscovery(discovery).findings.find(
     ({ rule }) => rule === 'cluster/pinned-component',
   )
+
   expect(finding).toMatchObject({
     at: { file: kubeletConf, line: 6 },
     correction: [

@@ -20,14 +20,14 @@ contexts:
 current-context: x
 `
 
-const process = (program: string, paths = {}, more = {}) => ({
+const process = (program: string, paths = {}, overrides = {}) => ({
   program,
   argv: Object.entries(paths).map(([flag, path]) => `--${flag}=${path}`),
   flags: paths,
   paths,
   configs: [],
   executable: program,
-  ...more,
+  ...overrides,
 })
 
 const host = (name: string, n: number, files: Record<string, string>, live: object) => ({
@@ -61,12 +61,12 @@ const balancer = (name: string, n: number, peer: number) =>
     name,
     n,
     {
-      '/etc/haproxy/haproxy.cfg': `listen kube-apiserver\n  bind *:6443\n${[21, 22, 23].map((one) => `  server s${one} ${ip(one)}:6443 check\n`).join('')}`,
+      '/etc/haproxy/haproxy.cfg': `listen kube-apiserver\n  bind *:6443\n${[21, 22, 23].map((octet) => `  server s${octet} ${ip(octet)}:6443 check\n`).join('')}`,
       '/etc/keepalived/keepalived.conf': `vrrp_instance api {\n interface eth0\n virtual_router_id 7\n unicast_peer {\n ${ip(peer)}\n }\n virtual_ipaddress {\n ${ip(10)}\n }\n}\n`,
     },
     {
-      processes: ['haproxy', 'keepalived'].map((one) =>
-        process(one, {}, { unit: `${one}.service` }),
+      processes: ['haproxy', 'keepalived'].map((component) =>
+        process(component, {}, { unit: `${component}.service` }),
       ),
       units: { 'haproxy.service': { enabled: true }, 'keepalived.service': { enabled: true } },
     },
@@ -127,7 +127,7 @@ const node = (name: string, n: number, labels = {}) => ({
 
 const ready = { conditions: [{ type: 'Ready', status: 'True' }] }
 
-const mirror = (component: string, nodeName: string) => ({
+const mirrorPod = (component: string, nodeName: string) => ({
   metadata: {
     name: component,
     labels: { component },
@@ -137,11 +137,11 @@ const mirror = (component: string, nodeName: string) => ({
 })
 
 /**
- * Two load balancers, three control planes and a worker, without a mistake that needs a live
- * cluster.
+ * The discovery of two load balancers, three control planes and a worker, in which no live rule
+ * finds a mistake.
  */
 export const sound = (): Discovery => {
-  const planes = ['cp-1', 'cp-2', 'cp-3']
+  const controlPlaneNames = ['cp-1', 'cp-2', 'cp-3']
   const holder = balancer('lb-1', 11, 12)
   holder.live.addresses.eth0.push(`${ip(10)}/32`)
 
@@ -158,7 +158,7 @@ export const sound = (): Discovery => {
     api: {
       server: `https://${ip(10)}:6443`,
       nodes: [
-        ...planes.map((name, i) =>
+        ...controlPlaneNames.map((name, i) =>
           node(name, 21 + i, { 'node-role.kubernetes.io/control-plane': '' }),
         ),
         node('w-1', 31),
@@ -169,7 +169,10 @@ export const sound = (): Discovery => {
           spec: { nodeName },
           status: ready,
         })),
-        ...planes.flatMap((name) => [mirror('kube-apiserver', name), mirror('etcd', name)]),
+        ...controlPlaneNames.flatMap((name) => [
+          mirrorPod('kube-apiserver', name),
+          mirrorPod('etcd', name),
+        ]),
       ],
       daemonSets: [{ metadata: { name: 'kube-proxy', namespace: 'kube-system' } }],
       services: [

@@ -25,7 +25,7 @@ export const brief = (findings: ReturnType<typeof findingsOf>) =>
 
 type Edit = [string | RegExp, string]
 
-const edited =
+const buildCase =
   (program: keyof typeof sound) =>
   ([name, expected, ...edits]: [string, string, ...Edit[]]) => {
     let text = sound[program]
@@ -41,19 +41,19 @@ const edited =
 
 const check = '  option httpchk GET /readyz\n'
 const noTls: Edit = ['check-ssl verify none ', '']
-const last = (line: string): Edit => [/$/, `${line}\n`]
+const append = (line: string): Edit => [/$/, `${line}\n`]
 
-const onEach = (port: number, end: string) =>
-  [1, 2, 3].map((n) => `  server s${n} 192.0.2.${n}:${port}${end}`).join('\n')
+const serverLines = (port: number, suffix: string) =>
+  [1, 2, 3].map((n) => `  server s${n} 192.0.2.${n}:${port}${suffix}`).join('\n')
 
-const haproxy: [string, string, ...Edit[]][] = [
-  ['a sound file', ''],
+const haproxyCases: [string, string, ...Edit[]][] = [
+  ['a valid file', ''],
   ['CRLF', '', [/\n/g, '\r\n']],
   [
     'quotes, escapes and comments',
     '',
     ['GET /readyz', `'GET' "/ready"\\x7a # it's "open`],
-    last('  description a\\ b\\#c "#d"'),
+    append('  description a\\ b\\#c "#d"'),
   ],
   [
     'variables of the file',
@@ -152,22 +152,22 @@ const haproxy: [string, string, ...Edit[]][] = [
   [
     'the insecure port',
     'insecure-port:23!',
-    last('listen k8s-http-api\n  bind :80\n  server a 192.0.2.1:8080'),
+    append('listen k8s-http-api\n  bind :80\n  server a 192.0.2.1:8080'),
   ],
   [
     'port 8080 of the API servers',
     'insecure-port:23!',
-    last(`listen masters\n  bind :9080\n${onEach(8080, '')}`),
+    append(`listen masters\n  bind :9080\n${serverLines(8080, '')}`),
   ],
   [
     'an application on the control planes',
     '',
-    last(`listen k8s-web\n  bind :80\n${onEach(8080, '')}`),
+    append(`listen k8s-web\n  bind :80\n${serverLines(8080, '')}`),
   ],
   [
     'port 8080 of other machines',
     '',
-    last('listen masters\n  bind :9080\n  server a 192.0.2.7:8080'),
+    append('listen masters\n  bind :9080\n  server a 192.0.2.7:8080'),
   ],
   [
     'several mistakes in one line',
@@ -189,30 +189,30 @@ const haproxy: [string, string, ...Edit[]][] = [
   [
     'open statistics',
     'open-admin:27',
-    last('listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE'),
+    append('listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE'),
   ],
-  ['a previous keyword', 'outdated:7', ['timeout client', 'clitimeout']],
+  ['an obsolete keyword', 'outdated:7', ['timeout client', 'clitimeout']],
   ['no last line break', 'outdated:22', [/\n$/, '']],
   ['a fraction', 'broken:7!', ['client 1h', 'client .5h']],
   ['25 days', 'broken:7!', ['client 1h', 'client 25d']],
-  ['a misspelt keyword', 'broken:23!', last('  balanse roundrobin')],
-  ['a misspelt option of a server', 'broken:23!', last('  server x 192.0.2.9:1 chek')],
-  ['a misspelt algorithm', 'broken:23!', last('  balance round-robin')],
-  ['an open quote', 'broken:23!', last('  description "a')],
-  ['a server without a name', 'broken:23!', last('  server 192.0.2.9:1')],
+  ['a misspelt keyword', 'broken:23!', append('  balanse roundrobin')],
+  ['a misspelt option of a server', 'broken:23!', append('  server x 192.0.2.9:1 chek')],
+  ['a misspelt algorithm', 'broken:23!', append('  balance round-robin')],
+  ['an open quote', 'broken:23!', append('  description "a')],
+  ['a server without a name', 'broken:23!', append('  server 192.0.2.9:1')],
   ['a server name twice', 'broken:18!', ['  server c', '  server b']],
-  ['a port that is too large', 'broken:23!', last('  server x 192.0.2.9:70000')],
+  ['a port that is too large', 'broken:23!', append('  server x 192.0.2.9:70000')],
   ['bind without a colon', 'broken:11!', ['bind :8443', 'bind 8443']],
   ['a missing backend', 'broken:12!', ['default_backend apiservers', 'default_backend apiserver']],
   ['two modes', 'broken:13!', ['  bind :8443', '  bind :8443\n  mode http']],
   ['TLS without a CA', 'broken:16! broken:17! broken:18!', [' verify none', '']],
-  ['a setting of proxies in global', 'broken:2!', ['maxconn 2000', 'mode tcp']],
+  ['a proxy setting in global', 'broken:2!', ['maxconn 2000', 'mode tcp']],
   ['a byte order mark', 'broken:1!', [/^/, '\uFEFF']],
-  ['an open condition', 'broken:23!', last('.if 1')],
+  ['an open condition', 'broken:23!', append('.if 1')],
 ]
 
-const nginx: [string, string, ...Edit[]][] = [
-  ['a sound file', ''],
+const nginxCases: [string, string, ...Edit[]][] = [
+  ['a valid file', ''],
   ['CRLF', '', [/\n/g, '\r\n']],
   ['one line', '', [/\n */g, ' ']],
   [
@@ -240,7 +240,7 @@ const nginx: [string, string, ...Edit[]][] = [
     'insecure-port:3!',
     [
       'stream {',
-      `stream {\n  upstream masters {\n${onEach(8080, ';').replaceAll(/ s\d/g, '')}\n  }\n  server { listen 9080; proxy_pass masters; }`,
+      `stream {\n  upstream masters {\n${serverLines(8080, ';').replaceAll(/ s\d/g, '')}\n  }\n  server { listen 9080; proxy_pass masters; }`,
     ],
   ],
   [
@@ -261,7 +261,7 @@ const nginx: [string, string, ...Edit[]][] = [
   ['a missing semicolon', 'broken:11! idle-short:8', ['timeout 1s;', 'timeout 1s']],
   ['a missing semicolon before a brace', 'broken:6!', ['3:6443;', '3:6443']],
   ['a missing brace', 'broken:2!', [/\}\n$/, '']],
-  ['a further brace', 'broken:20!', last('}')],
+  ['an extra brace', 'broken:20!', append('}')],
   ['a fraction', 'broken:12!', ['1h', '1.5h']],
   ['a parameter of haproxy', 'broken:4!', ['1:6443', '1:6443 check']],
   ['a server without a port', 'broken:4!', ['1:6443', '1']],
@@ -269,8 +269,11 @@ const nginx: [string, string, ...Edit[]][] = [
   ['a URL', 'broken:16!', ['pass 192.0.2.9', 'pass https://192.0.2.9']],
   ['a directive of http', 'broken:17!', ['proxy_timeout 5s', 'proxy_read_timeout 5s']],
   ['a misspelt directive', 'broken:17!', ['proxy_timeout 5s', 'proxy_timout 5s']],
-  ['stream in http', 'broken:2!', ['stream {', 'http { stream {'], last('}')],
+  ['stream in http', 'broken:2!', ['stream {', 'http { stream {'], append('}')],
 ]
 
-/** Changes of the sound files, with the findings that they must give. */
-export const cases = [...haproxy.map(edited('haproxy')), ...nginx.map(edited('nginx'))]
+/** Edits of the valid files, with the findings that they must give. */
+export const cases = [
+  ...haproxyCases.map(buildCase('haproxy')),
+  ...nginxCases.map(buildCase('nginx')),
+]

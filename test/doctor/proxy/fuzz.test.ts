@@ -7,7 +7,7 @@ import { brief, cases, diagnose, findingsOf } from './cases.js'
 const settings = { seed: 20_240_613, numRuns: 400 }
 const texts = cases.map(({ text }) => text)
 
-const marks = [
+const specialTokens = [
   '"',
   "'",
   '\\',
@@ -29,18 +29,20 @@ const marks = [
 ]
 
 const piece = fc.constantFrom(
-  ...marks,
+  ...specialTokens,
   ...new Set(texts.flatMap((text) => text.split(/(?= )|(?<=\n)/))),
 )
 
-it('examines every damaged file, and reports lines that exist and numbers that are numbers', () => {
+it('inspects every damaged file, and reports lines that exist and numbers that are numbers', () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(12), piece), { minLength: 1, maxLength: 6 })
   fc.assert(
-    fc.property(fc.constantFrom(...texts), damage, (whole, edits) => {
+    fc.property(fc.constantFrom(...texts), damage, (original, edits) => {
       const text = edits.reduce(
-        (now, [at, cut, put]) =>
-          now.slice(0, at % now.length) + put + now.slice((at % now.length) + cut),
-        whole,
+        (current, [offset, deleteCount, insertion]) =>
+          current.slice(0, offset % current.length) +
+          insertion +
+          current.slice((offset % current.length) + deleteCount),
+        original,
       )
 
       const { findings, unexamined } = diagnose({ 'lb.conf': text })
@@ -55,7 +57,7 @@ it('examines every damaged file, and reports lines that exist and numbers that a
   )
 })
 
-it('finds the same whatever the indentation, comments and line ends', () => {
+it('finds the same whatever the indentation, comments and line endings', () => {
   const style = fc.tuple(
     fc.constantFrom('', '\t', '      '),
     fc.constantFrom('', ' ', ` # it's "{ ;`),
@@ -66,10 +68,12 @@ it('finds the same whatever the indentation, comments and line ends', () => {
     fc.property(
       fc.constantFrom(...cases.filter(({ name }) => !/quote|order mark|CRLF/.test(name))),
       style,
-      ({ text, expected }, [indent, tail, end]) => {
+      ({ text, expected }, [indent, tail, lineEnding]) => {
         expect(
           brief(
-            findingsOf(text.replace(/^ *(.*)\n/gm, (_, line) => `${indent}${line}${tail}${end}`)),
+            findingsOf(
+              text.replace(/^ *(.*)\n/gm, (_, line) => `${indent}${line}${tail}${lineEnding}`),
+            ),
           ),
         ).toBe(expected)
       },
@@ -81,12 +85,12 @@ it('finds the same whatever the indentation, comments and line ends', () => {
 it('reads back every quoted word', () => {
   fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), (words) => {
-      const quoted = (special: RegExp) =>
+      const quoteWords = (special: RegExp) =>
         words.map((word) => `"${word.replace(special, '\\$&')}"`).join(' ')
 
-      expect([...tokenizeNginx(quoted(/["\\]/g))].map(({ text }) => text)).toEqual(words)
+      expect([...tokenizeNginx(quoteWords(/["\\]/g))].map(({ text }) => text)).toEqual(words)
       expect(
-        splitWords(quoted(/["\\${<%]/g).replace(/\\([{<%])/g, `"'$1'"`), new Map()).words,
+        splitWords(quoteWords(/["\\${<%]/g).replace(/\\([{<%])/g, `"'$1'"`), new Map()).words,
       ).toEqual(words)
     }),
     settings,

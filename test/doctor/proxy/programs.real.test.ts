@@ -9,15 +9,15 @@ import { cases, findingsOf } from './cases.js'
 const directory = mkdtempSync(join(tmpdir(), 'quorate-proxies-'))
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** Only checks the file. */
-const accepts = (program: string, text: string): boolean => {
+/** Whether the proxy accepts the configuration. It only validates the file and does not start. */
+const accepts = (binary: string, text: string): boolean => {
   const file = join(directory, 'lb.conf')
   const prelude = `load_module /usr/lib/nginx/modules/ngx_stream_module.so; pid ${directory}/pid; error_log /dev/null;`
-  writeFileSync(file, program === 'nginx' ? prelude + text : text)
+  writeFileSync(file, binary === 'nginx' ? prelude + text : text)
 
   const { status, error } = spawnSync(
-    `/usr/sbin/${program}`,
-    program === 'nginx' ? ['-e', '/dev/null', '-t', '-c', file] : ['-c', '-f', file],
+    `/usr/sbin/${binary}`,
+    binary === 'nginx' ? ['-e', '/dev/null', '-t', '-c', file] : ['-c', '-f', file],
   )
   if (error) throw error
 
@@ -30,12 +30,12 @@ it.each(cases)('$program agrees on $name', ({ program, text }) => {
   )
 })
 
-const followed = (text: string, ...corrections: (readonly string[])[]): string =>
+const applyCorrections = (text: string, ...corrections: (readonly string[])[]): string =>
   corrected(text, ...corrections)
     .replace(/ADDRESS-?(\d?)/g, '192.0.2.10$1')
     .replace('PORT', '6443')
 
-const withLines = cases.flatMap(({ program, name, text }) => {
+const casesWithLineEdits = cases.flatMap(({ program, name, text }) => {
   const findings = findingsOf(text)
   const isBroken = findings.some(({ rule }) => rule.endsWith('broken'))
   return findings
@@ -46,27 +46,34 @@ const withLines = cases.flatMap(({ program, name, text }) => {
     .map((finding) => ({ program, name, text, finding, rule: finding.rule }))
 })
 
-it.each(withLines)(
-  'the correction of $rule for $name loads and ends the finding',
+it.each(casesWithLineEdits)(
+  'the correction of $rule for $name loads and resolves the finding',
   ({ program, text, finding }) => {
-    const after = followed(text, finding.correction)
-    const rulesOf = (one: string) => findingsOf(one).map(({ rule }) => rule)
-    expect(accepts(program, after), after).toBe(true)
-    expect(rulesOf(after)).not.toContain(finding.rule)
+    const correctedConfig = applyCorrections(text, finding.correction)
+    const listRules = (config: string) => findingsOf(config).map(({ rule }) => rule)
+
+    expect(accepts(program, correctedConfig), correctedConfig).toBe(true)
+    expect(listRules(correctedConfig)).not.toContain(finding.rule)
     expect(
-      findingsOf(after).filter(
-        ({ rule, severity }) => severity === 'error' && !rulesOf(text).includes(rule),
+      findingsOf(correctedConfig).filter(
+        ({ rule, severity }) => severity === 'error' && !listRules(text).includes(rule),
       ),
     ).toEqual([])
   },
 )
 
-const withSeveral = cases.filter(
-  ({ text }) => withLines.filter((line) => line.text === text).length > 1,
+const casesWithSeveralEdits = cases.filter(
+  ({ text }) => casesWithLineEdits.filter((testCase) => testCase.text === text).length > 1,
 )
 
-it.each(withSeveral)('all corrections for $name work together in $program', ({ program, text }) => {
-  const after = followed(text, ...findingsOf(text).map(({ correction }) => correction))
-  expect(accepts(program, after), after).toBe(true)
-  expect(findingsOf(after), after).toEqual([])
-})
+it.each(casesWithSeveralEdits)(
+  'all corrections for $name work together in $program',
+  ({ program, text }) => {
+    const correctedConfig = applyCorrections(
+      text,
+      ...findingsOf(text).map(({ correction }) => correction),
+    )
+    expect(accepts(program, correctedConfig), correctedConfig).toBe(true)
+    expect(findingsOf(correctedConfig), correctedConfig).toEqual([])
+  },
+)

@@ -26,11 +26,12 @@ it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])
   },
 )
 
-it('takes the seconds of a slow check from the interval, the count and the time limit', () => {
+it('derives the outage of a slow check from the interval, the count and the timeout', () => {
   const slow = sound.haproxy.replace('verify none', 'verify none inter 10s fall 2')
-  const spanOf = (text: string) => findingsOf(text)[0]?.outages?.[0]?.span
-  expect(spanOf(slow)).toMatchObject({ lowMs: 30_000, highMs: 40_000 })
-  expect(spanOf(slow.replace('mode tcp', 'timeout check 5s'))).toMatchObject({
+  const getOutageSpan = (text: string) => findingsOf(text)[0]?.outages?.[0]?.span
+
+  expect(getOutageSpan(slow)).toMatchObject({ lowMs: 30_000, highMs: 40_000 })
+  expect(getOutageSpan(slow.replace('mode tcp', 'timeout check 5s'))).toMatchObject({
     lowMs: 12_000,
     highMs: 22_000,
   })
@@ -74,7 +75,7 @@ describe('the proxy for the API', () => {
     ['kube-apiserver', 443, '$PORT'],
     ['k8s-masters', 8443, 8443],
     ['masters', 6443, 6443, 'http'],
-  ])('is %s from %s to %s', (...given) => expect(isApi(...given)).toBe(true))
+  ])('is %s from %s to %s', (...args) => expect(isApi(...args)).toBe(true))
 
   it.each([
     ['k8s-ingress', 443, 6443],
@@ -83,13 +84,13 @@ describe('the proxy for the API', () => {
     ['api', 443, 8443],
     ['rke2-control-plane', 9345, 9345],
     ['maps', 443, 6443, 'http'],
-  ])('is not %s from %s to %s', (...given) => expect(isApi(...given)).toBe(false))
+  ])('is not %s from %s to %s', (...args) => expect(isApi(...args)).toBe(false))
 })
 
-describe('files that are not whole', () => {
+describe('incomplete files', () => {
   const servers = / {2}server a.*(?=listen)/s
 
-  it('examines a template with a loop and variables', () => {
+  it('inspects a template with a loop and variables', () => {
     const loop =
       "{% for h in groups['cp'] %}\n  server {{ h }} {{ hostvars[h]['ip'] }}:6443 check\n{% endfor %}\n"
     const text = sound.haproxy
@@ -108,6 +109,7 @@ describe('files that are not whole', () => {
     const { findings, unexamined } = diagnose({
       'a.cfg': sound.haproxy.replace('  default-server', `${lines}  default-server`),
     })
+
     expect(findings).toEqual([])
     expect(unexamined).toMatchObject([
       { isPartial: true },
@@ -115,7 +117,7 @@ describe('files that are not whole', () => {
     ])
   })
 
-  it('examines the backend of a frontend that a template decides', () => {
+  it('inspects the backend of a frontend that a template decides', () => {
     const text = sound.haproxy
       .replace('  bind :8443\n', '{% if v6 %}\n  bind :::8443\n{% endif %}\n')
       .replace('server 1h', 'server 9s')
@@ -193,7 +195,7 @@ describe('files that are not whole', () => {
 })
 
 describe('hosts', () => {
-  const rulesOf = (hosts: Record<string, Record<string, string>>) =>
+  const listRules = (hosts: Record<string, Record<string, string>>) =>
     diagnoseDiscovery({
       hosts: Object.entries(hosts).map(([name, files]) => ({
         name,
@@ -205,25 +207,28 @@ describe('hosts', () => {
       .map(({ rule, host }) => `${host} ${rule}`)
 
   it('finds the server that one balancer lacks', () => {
-    const more = sound.haproxy.replace('listen', '  server d 192.0.2.4:6443 check\nlisten')
-    expect(rulesOf({ a: { 'haproxy.cfg': sound.haproxy }, b: { 'haproxy.cfg': more } })).toEqual([
-      'a haproxy/missing-backend',
-    ])
+    const withFourthServer = sound.haproxy.replace(
+      'listen',
+      '  server d 192.0.2.4:6443 check\nlisten',
+    )
+    expect(
+      listRules({ a: { 'haproxy.cfg': sound.haproxy }, b: { 'haproxy.cfg': withFourthServer } }),
+    ).toEqual(['a haproxy/missing-backend'])
   })
 
   it('finds a port that the API server of the host has', () => {
     const pod = (flag: string) =>
       `spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - ${flag}\n`
 
-    const on = (flag: string) =>
-      rulesOf({
+    const listRulesWithFlag = (flag: string) =>
+      listRules({
         a: {
           'haproxy.cfg': sound.haproxy.replace('8443', '6443'),
           'kube-apiserver.yaml': pod(flag),
         },
       })
 
-    expect(on('--secure-port=6443')).toEqual(['a haproxy/port-taken'])
-    expect(on('--secure-port=6444')).toEqual([])
+    expect(listRulesWithFlag('--secure-port=6443')).toEqual(['a haproxy/port-taken'])
+    expect(listRulesWithFlag('--secure-port=6444')).toEqual([])
   })
 })

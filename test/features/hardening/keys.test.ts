@@ -29,28 +29,28 @@ const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
 afterAll(() => rmSync(root, { recursive: true }))
 
 const security = { profile: 'hardened' }
-const [open, hardened] = [stacked(), stacked({ security })]
+const [unhardened, hardened] = [stacked(), stacked({ security })]
 
-const ownFlag = {
+const userEncryptionFlag = {
   extraArgs: { apiServer: { 'encryption-provider-config': '/etc/kubernetes/pki/mine.yaml' } },
 }
 
-const newState = ({ served = true } = {}) => {
+const createState = ({ served = true } = {}) => {
   const pki = mkdtempSync(join(root, 'state-'))
   if (served) writeFileSync(join(pki, 'served'), '')
   return { pki, served: join(pki, 'served') }
 }
 
-const roundsFor = ({ cluster, state }) => withEncryptionRounds([{ cluster, aim: '' }], state)
+const planRounds = ({ cluster, state }) => withEncryptionRounds([{ cluster, aim: '' }], state)
 
-/** Makes the edits of a round, and returns its cluster. */
-const enter = async ({ cluster, keyEdits }, { pki }) => {
+/** Applies the key edits of a round, and returns its cluster. */
+const enterRound = async ({ cluster, keyEdits }, { pki }) => {
   for (const edit of keyEdits) await edit(pki)
   return cluster
 }
 
-/** What an API server that starts now can read. It writes the first. */
-const providersFor = async (cluster, { pki }): Promise<string[]> =>
+/** The providers of an API server that starts now. It reads with all and writes with the first. */
+const listProviders = async (cluster, { pki }): Promise<string[]> =>
   encryptsSecrets(cluster)
     ? parse(renderEncryptionConfig(await readEncryption(pki))).resources[0].providers.map(
         ({ secretbox }) => secretbox?.keys[0].secret ?? 'plain',
@@ -59,7 +59,7 @@ const providersFor = async (cluster, { pki }): Promise<string[]> =>
 
 it('every API server can read every Secret, wherever commands are killed', async () => {
   const command = fc.record({
-    does: fc.constantFrom('on', 'off', 'rotate', 'save', 'restore'),
+    action: fc.constantFrom('on', 'off', 'rotate', 'save', 'restore'),
     killedAfter: fc.nat(14),
   })
 
@@ -67,49 +67,49 @@ it('every API server can read every Secret, wherever commands are killed', async
     fc.array(command, { maxLength: 6, size: 'max' }),
     fc.boolean(),
     async (commands, endsHardened) => {
-      const state = newState()
+      const state = createState()
       const servers = [['plain'], ['plain'], ['plain']]
-      let [stored, cluster, left] = [new Set(['plain']), open, 0]
+      let [storedForms, cluster, stepsUntilKill] = [new Set(['plain']), unhardened, 0]
       let backup = { stored: ['plain'], texts: {} }
-      const killed = new Error('killed')
+      const killError = new Error('killed')
 
       const step = (): void => {
-        for (const [writes] of servers) stored.add(writes)
+        for (const [writeProvider] of servers) storedForms.add(writeProvider)
         for (const providers of servers) {
-          expect(providers).toEqual(expect.arrayContaining([...stored]))
+          expect(providers).toEqual(expect.arrayContaining([...storedForms]))
         }
-        if (left-- === 0) throw killed
+        if (stepsUntilKill-- === 0) throw killError
       }
 
       const restart = async (applied): Promise<void> => {
         for (const i of servers.keys()) {
           step()
-          servers[i] = await providersFor(applied, state)
+          servers[i] = await listProviders(applied, state)
         }
 
         step()
       }
 
       const rewrite = async (): Promise<void> => {
-        stored = new Set()
+        storedForms = new Set()
         step()
       }
 
-      const run = async (does: string): Promise<void> => {
-        if (does === 'on' || does === 'off') cluster = does === 'on' ? hardened : open
+      const run = async (action: string): Promise<void> => {
+        if (action === 'on' || action === 'off') cluster = action === 'on' ? hardened : unhardened
         const [target, keys] = [{ cluster, state }, await readEncryption(state.pki)]
-        if (does === 'save') {
+        if (action === 'save') {
           backup = {
-            stored: [...stored],
+            stored: [...storedForms],
             texts: { [encryptionKeysFileName]: serializeSharedKeys(keys) },
           }
           return
         }
 
-        if (does === 'rotate' && keys && cluster === hardened && !keys.next) {
+        if (action === 'rotate' && keys && cluster === hardened && !keys.next) {
           await saveEncryption(state.pki, withReadKey(keys, generateEncryptionKey()))
         }
-        if (does === 'restore') {
+        if (action === 'restore') {
           await importBackupEncryptionKeys(
             { target, baseline: { files: [], owners: new Map() } },
             backup,
@@ -117,32 +117,32 @@ it('every API server can read every Secret, wherever commands are killed', async
           )
         }
 
-        const [begun, ...later] = await roundsFor(target)
-        const first = await enter(begun, state)
-        if (does === 'restore') {
+        const [firstRound, ...laterRounds] = await planRounds(target)
+        const firstCluster = await enterRound(firstRound, state)
+        if (action === 'restore') {
           step()
-          stored = new Set(backup.stored)
-          servers.fill(await providersFor(first, state))
+          storedForms = new Set(backup.stored)
+          servers.fill(await listProviders(firstCluster, state))
         }
 
-        await restart(first)
-        for (const round of later) {
+        await restart(firstCluster)
+        for (const round of laterRounds) {
           if (round.preparations.length > 0) await rewrite()
-          await restart(await enter(round, state))
+          await restart(await enterRound(round, state))
         }
       }
 
-      for (const { does, killedAfter } of commands) {
-        left = killedAfter
-        await run(does).catch((error) => {
-          if (error !== killed) throw error
+      for (const { action, killedAfter } of commands) {
+        stepsUntilKill = killedAfter
+        await run(action).catch((error) => {
+          if (error !== killError) throw error
         })
       }
 
-      left = -1
+      stepsUntilKill = -1
       await run(endsHardened ? 'on' : 'off')
       expect(servers[0]).toEqual(endsHardened ? [expect.stringMatching(/=$/), 'plain'] : ['plain'])
-      expect([...stored]).toEqual([servers[0][0]])
+      expect([...storedForms]).toEqual([servers[0][0]])
     },
   )
 
@@ -150,22 +150,30 @@ it('every API server can read every Secret, wherever commands are killed', async
 })
 
 it('a new cluster encrypts from its first start', async () => {
-  const target = { cluster: hardened, state: newState({ served: false }) }
-  const [first, ...later] = await roundsFor(target)
-  await enter(first, target.state)
-  expect(await providersFor(hardened, target.state)).toEqual([expect.stringMatching(/=$/), 'plain'])
-  expect(later).toEqual([])
+  const target = { cluster: hardened, state: createState({ served: false }) }
+  const [firstRound, ...laterRounds] = await planRounds(target)
+  await enterRound(firstRound, target.state)
+
+  expect(await listProviders(hardened, target.state)).toEqual([
+    expect.stringMatching(/=$/),
+    'plain',
+  ])
+  expect(laterRounds).toEqual([])
 })
 
 it('a switch that failed in its first phase is undone without applying the profile again', async () => {
-  const state = newState()
-  await enter((await roundsFor({ cluster: hardened, state }))[0], state)
-  expect((await roundsFor({ cluster: open, state })).map(({ cluster }) => cluster)).toEqual([open])
+  const state = createState()
+  await enterRound((await planRounds({ cluster: hardened, state }))[0], state)
+
+  expect((await planRounds({ cluster: unhardened, state })).map(({ cluster }) => cluster)).toEqual([
+    unhardened,
+  ])
 })
 
 it('all rounds are known before the first key is stored', async () => {
-  const state = newState()
-  const rounds = await roundsFor({ cluster: hardened, state })
+  const state = createState()
+  const rounds = await planRounds({ cluster: hardened, state })
+
   expect(
     rounds.map(({ preparations = [] }) =>
       preparations.flatMap((prepare) => Object.keys(prepare().work)),
@@ -175,17 +183,17 @@ it('all rounds are known before the first key is stored', async () => {
 })
 
 describe('a change is refused', () => {
-  const first = startWithKey(generateEncryptionKey())
+  const initialKeys = startWithKey(generateEncryptionKey())
 
-  const codesOf = async ({
+  const listProblemCodes = async ({
     cluster = hardened,
     running = hardened,
-    own = undefined,
-    theirs = undefined,
+    localKeys = undefined,
+    machineKeys = undefined,
     command = [],
   }) => {
-    const [state, fleet] = [newState(), fakeFleet(cluster.machines)]
-    if (own) await saveEncryption(state.pki, own)
+    const [state, fleet] = [createState(), fakeFleet(cluster.machines)]
+    if (localKeys) await saveEncryption(state.pki, localKeys)
 
     const manifest = {
       path: '/etc/kubernetes/manifests/kube-apiserver.yaml',
@@ -195,10 +203,12 @@ describe('a change is refused', () => {
       .machine('cp-2')
       .write([
         manifest,
-        ...(theirs ? [{ path: sharedKeysPath, content: serializeSharedKeys(theirs) }] : []),
+        ...(machineKeys
+          ? [{ path: sharedKeysPath, content: serializeSharedKeys(machineKeys) }]
+          : []),
       ])
 
-    const owners = new Map(cluster.machines.map(({ name }) => [name, { authority: 'a' }]))
+    const owners = new Map(cluster.machines.map(({ name }) => [name, { caDigest: 'a' }]))
     return (
       await validateEncryption({
         target: { cluster, state, fleet },
@@ -210,65 +220,75 @@ describe('a change is refused', () => {
   it.each([
     [
       'with older keys',
-      { own: first, theirs: withReadKey(first, generateEncryptionKey()) },
+      { localKeys: initialKeys, machineKeys: withReadKey(initialKeys, generateEncryptionKey()) },
       'Q7101',
     ],
     [
       'with other keys of the same age',
-      { own: first, theirs: startWithKey(generateEncryptionKey()) },
+      { localKeys: initialKeys, machineKeys: startWithKey(generateEncryptionKey()) },
       'Q7101',
     ],
-    ['without the keys, also to remove the profile', { cluster: open, theirs: first }, 'Q7101'],
+    [
+      'without the keys, also to remove the profile',
+      { cluster: unhardened, machineKeys: initialKeys },
+      'Q7101',
+    ],
     ['if nobody has the keys', {}, 'Q7102'],
     [
       "if the user's configuration would replace the keys",
-      { cluster: stacked({ security, ...ownFlag }), own: first },
+      { cluster: stacked({ security, ...userEncryptionFlag }), localKeys: initialKeys },
       'Q7103',
     ],
     [
       "if the keys would replace the user's configuration",
-      { running: open, command: ['--encryption-provider-config=/mine'] },
+      { running: unhardened, command: ['--encryption-provider-config=/mine'] },
       'Q7104',
     ],
-  ])('%s', async (_, given, code) => expect(await codesOf(given)).toEqual([code]))
+  ])('%s', async (_, scenario, code) => expect(await listProblemCodes(scenario)).toEqual([code]))
 
-  it('not if this computer is ahead, or the user keeps the own configuration', async () => {
+  it('not if this computer is ahead, or the user keeps their own configuration', async () => {
     expect(
-      await codesOf({ own: withReadKey(first, generateEncryptionKey()), theirs: first }),
+      await listProblemCodes({
+        localKeys: withReadKey(initialKeys, generateEncryptionKey()),
+        machineKeys: initialKeys,
+      }),
     ).toEqual([])
     expect(
-      await codesOf({ cluster: stacked({ security, ...ownFlag }), running: stacked(ownFlag) }),
+      await listProblemCodes({
+        cluster: stacked({ security, ...userEncryptionFlag }),
+        running: stacked(userEncryptionFlag),
+      }),
     ).toEqual([])
   })
 })
 
 it("the user's flags win, and the API server gets nothing that contradicts them", () => {
-  const own = {
+  const userFlags = {
     'audit-log-path': '-',
     'admission-control-config-file': '/mine',
     'anonymous-auth': 'true',
-    ...ownFlag.extraArgs.apiServer,
+    ...userEncryptionFlag.extraArgs.apiServer,
   }
 
   const { flags, files, writes } = mergeComponentParts(
-    stacked({ security, extraArgs: { apiServer: own } }),
+    stacked({ security, extraArgs: { apiServer: userFlags } }),
     'apiServer',
     hardened.machines[2],
   )
 
   expect(flags).toMatchObject({
-    ...own,
+    ...userFlags,
     'enable-admission-plugins': 'NodeRestriction,DenyServiceExternalIPs',
   })
   expect(flags).not.toHaveProperty('authentication-config')
   expect([files.map(({ name }) => name), writes]).toEqual([['hardened-audit-policy.yaml'], []])
 })
 
-it("the user's issuers of tokens keep the rule for anonymous requests, unless their file has one", () => {
-  const configFor = (own) => {
+it("the user's token issuers keep the rule for anonymous requests, unless their file has one", () => {
+  const renderAuthentication = (userConfig) => {
     const files = {
       controlPlane: { files: { apiServer: { 'authentication-config': '/a.yaml' } } },
-      localFiles: { '/a.yaml': stringify(own) },
+      localFiles: { '/a.yaml': stringify(userConfig) },
     }
     const part = mergeComponentParts(
       stacked({ security, ...files }),
@@ -283,11 +303,11 @@ it("the user's issuers of tokens keep the rule for anonymous requests, unless th
   }
 
   const jwt = [{ issuer: { url: 'https://login.example.com' } }]
-  expect(configFor({ jwt })).toMatchObject({
+  expect(renderAuthentication({ jwt })).toMatchObject({
     jwt,
     anonymous: { conditions: expect.arrayContaining([{ path: '/readyz' }]) },
   })
-  expect(configFor({ jwt, anonymous: { enabled: true } })).toEqual({
+  expect(renderAuthentication({ jwt, anonymous: { enabled: true } })).toEqual({
     jwt,
     anonymous: { enabled: true },
   })

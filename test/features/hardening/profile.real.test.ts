@@ -24,7 +24,7 @@ import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { stacked } from '../../render/clusters.js'
 
 const container = { name: 'c', image: 'none.invalid/none' }
-const withContainer = (more) => ({ containers: [{ ...container, ...more }] })
+const withContainer = (overrides) => ({ containers: [{ ...container, ...overrides }] })
 const withContext = (securityContext) => withContainer({ securityContext })
 const sysctl = (name) => ({ securityContext: { sysctls: [{ name, value: '1' }] } })
 
@@ -59,8 +59,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
   'an API server with the hardened profile',
   () => {
     const cluster = stacked({ security: { profile: 'hardened' } })
-    const [first, second] = [generateEncryptionKey(), generateEncryptionKey()]
-    let store: EtcdCluster
+    const [firstKey, secondKey] = [generateEncryptionKey(), generateEncryptionKey()]
+    let etcdCluster: EtcdCluster
     let server: ApiServer
 
     const ctx = {
@@ -93,7 +93,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     }
 
     const start = async (encryption): Promise<void> => {
-      const dir = store.directory
+      const dir = etcdCluster.directory
       await saveEncryption(dir, encryption)
 
       const { flags, files } = mergeComponentParts(cluster, 'apiServer', cluster.machines[0])
@@ -104,25 +104,28 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         )
       }
 
-      const here = Object.fromEntries(
+      const localFlags = Object.fromEntries(
         Object.entries(flags).map(([flag, value]) => [flag, value.replace(partsDir, dir)]),
       )
       await server?.stop()
 
-      const more = {
+      const extraFlags = {
         'audit-log-path': join(dir, 'audit.log'),
         'disable-admission-plugins': 'ServiceAccount',
       }
-      server = await ApiServer.start(apiServerBinary(), store, { ...here, ...more })
+      server = await ApiServer.start(apiServerBinary(), etcdCluster, {
+        ...localFlags,
+        ...extraFlags,
+      })
     }
 
     beforeAll(async () => {
-      store = await EtcdCluster.start(etcdBinary(), 1)
-      await start(startWithKey(first))
+      etcdCluster = await EtcdCluster.start(etcdBinary(), 1)
+      await start(startWithKey(firstKey))
     })
     afterAll(async () => {
       await server?.stop()
-      await store?.stop()
+      await etcdCluster?.stop()
     })
 
     it('rejects exactly the pods for which quorate predicts it', async () => {
@@ -134,24 +137,25 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect(await isAdmitted('kube-system', { hostNetwork: true })).toBe(true)
     })
 
-    it('answers anonymous requests only at the health paths', async () => {
+    it('serves anonymous requests only at the health paths', async () => {
       const anonymous = new KubernetesClient({
         host: '127.0.0.1',
         port: server.port,
-        tls: { ca: store.authority.ca },
+        tls: { ca: etcdCluster.authority.ca },
         dial: loopbackDial(),
       })
 
       const paths = ['/readyz', '/readyz?verbose', '/livez', '/healthz', '/version', '/api']
       const responses = await Promise.all(paths.map((path) => anonymous.raw('GET', path)))
       anonymous.close()
+
       expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 401, 401])
     })
 
     it('exempts the namespaces of existing workloads once, and removes only its own labels', async () => {
       const template = { spec: { containers: [container], hostPID: true, restartPolicy: 'Never' } }
 
-      const cronJob = (namespace) =>
+      const createCronJob = (namespace) =>
         create(
           'CronJob',
           namespace,
@@ -160,7 +164,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
           'batch/v1',
         )
 
-      const labelOf = async (name) =>
+      const readEnforceLabel = async (name) =>
         (await server.client.get(`/api/v1/namespaces/${name}`)).metadata.labels[
           'pod-security.kubernetes.io/enforce'
         ]
@@ -169,7 +173,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await server.client.patch('/api/v1/namespaces/chosen', {
         metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } },
       })
-      for (const name of ['old', 'chosen', 'kube-system']) await cronJob(name)
+      for (const name of ['old', 'chosen', 'kube-system']) await createCronJob(name)
 
       const { before, after } = exemptWorkloads(false)
       expect(await before.observe(ctx)).toMatchObject({
@@ -180,14 +184,17 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await after.run(ctx)
       await expect.poll(() => isAdmitted('old', template.spec)).toBe(true)
 
-      await cronJob('later')
+      await createCronJob('later')
       expect([await before.observe(ctx), await after.observe(ctx)]).toEqual([
         { state: 'done' },
         { state: 'done' },
       ])
 
       await removeExemptions.run(ctx)
-      expect([await labelOf('old'), await labelOf('chosen')]).toEqual([undefined, 'privileged'])
+      expect([await readEnforceLabel('old'), await readEnforceLabel('chosen')]).toEqual([
+        undefined,
+        'privileged',
+      ])
       expect(await removeExemptions.observe(ctx)).toEqual({ state: 'done' })
     })
 
@@ -199,20 +206,22 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         })
       }
 
-      expect(await listSecretForms(store.client(0))).toEqual([first.name])
+      expect(await listSecretForms(etcdCluster.client(0))).toEqual([firstKey.name])
 
-      const log = () => readFileSync(join(store.directory, 'audit.log'), 'utf8')
-      await expect.poll(log).toContain('"name":"s-59"')
-      expect(log()).not.toMatch(new RegExp(`sesame|${btoa('sesame')}`))
+      const readAuditLog = () => readFileSync(join(etcdCluster.directory, 'audit.log'), 'utf8')
+      await expect.poll(readAuditLog).toContain('"name":"s-59"')
+      expect(readAuditLog()).not.toMatch(new RegExp(`sesame|${btoa('sesame')}`))
 
-      await start(withWriteForm(withReadKey(startWithKey(first), second), second.name))
+      await start(withWriteForm(withReadKey(startWithKey(firstKey), secondKey), secondKey.name))
       await server.client.patch('/api/v1/namespaces/default/secrets/s-9', {
         metadata: { labels: { a: 'b' } },
       })
 
-      expect(await listSecretForms(store.client(0))).toEqual([first.name, second.name].sort())
+      expect(await listSecretForms(etcdCluster.client(0))).toEqual(
+        [firstKey.name, secondKey.name].sort(),
+      )
       expect(await rewriteSecrets(ctx)).toBe(60)
-      expect(await listSecretForms(store.client(0))).toEqual([second.name])
+      expect(await listSecretForms(etcdCluster.client(0))).toEqual([secondKey.name])
       expect((await server.client.get('/api/v1/namespaces/default/secrets/s-0')).data).toEqual({
         word: btoa('sesame'),
       })

@@ -25,63 +25,63 @@ import { adopted, released } from './clusters.js'
 
 newStateForEachTest()
 
-const filesOf = (cluster, name) =>
+const renderFiles = (cluster, name) =>
   machineFiles(cluster, getMachineByName(cluster.machines, name), getTiming(cluster), {
     lab: false,
     isHost: true,
     iface: 'eth0',
   })
 
-const textOf = (cluster, name, path) =>
-  filesOf(cluster, name).find((file) => file.path === path).content
+const renderFile = (cluster, name, path) =>
+  renderFiles(cluster, name).find((file) => file.path === path).content
 
 it('a kept node gets no file of containerd, of the network plugin or for the serving certificate', async () => {
   const pki = await openPki(join(root, 'pki'))
 
-  const owners = async (cluster) =>
+  const listUserManagedFiles = async (cluster) =>
     [
-      ...filesOf(cluster, 'w-1'),
+      ...renderFiles(cluster, 'w-1'),
       ...(await pki.filesFor(cluster, getMachineByName(cluster.machines, 'w-1'))),
     ].filter(({ path }) => /containerd|cni|kubelet\.(crt|key)/.test(path))
 
-  expect(await owners(adopted)).toEqual([])
-  expect(await owners(released)).not.toEqual([])
-  expect(parse(textOf(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({
+  expect(await listUserManagedFiles(adopted)).toEqual([])
+  expect(await listUserManagedFiles(released)).not.toEqual([])
+  expect(parse(renderFile(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({
     cgroupDriver: 'cgroupfs',
     tlsCertFile: '',
   })
 })
 
-it("a kept worker has the owner's back-off for containers and limit of TCP retries", () => {
+it("a kept worker has the user's container back-off and TCP retry limit", () => {
   const settings = (cluster, name) => [
     /maxContainerRestartPeriod: (\S+)/.exec(
-      textOf(
+      renderFile(
         cluster,
         name,
         name === 'cp-1' ? '/etc/kubernetes/kubeadm.yaml' : '/var/lib/kubelet/config.yaml',
       ),
     )[1],
-    textOf(cluster, name, networkScriptPath).includes('retries'),
+    renderFile(cluster, name, networkScriptPath).includes('retries'),
   ]
 
   expect(settings(adopted, 'w-1')).toEqual(['5m0s', false])
   expect(settings(adopted, 'cp-1')).toEqual(['10s', true])
   expect(settings(released, 'w-1')).toEqual(['10s', true])
 
-  const lines = (cluster) => textOf(cluster, 'w-1', networkScriptPath).split('\n').length
-  expect(lines(released) - lines(adopted)).toBe(4)
+  const countLines = (cluster) => renderFile(cluster, 'w-1', networkScriptPath).split('\n').length
+  expect(countLines(released) - countLines(adopted)).toBe(4)
 })
 
 it('API servers verify the kubelets only after every node has its certificate', async () => {
   await recordServing(adopted)
 
-  const verifies = (cluster) =>
-    textOf(cluster, 'cp-1', '/etc/kubernetes/kubeadm.yaml').includes(
+  const verifiesKubelets = (cluster) =>
+    renderFile(cluster, 'cp-1', '/etc/kubernetes/kubeadm.yaml').includes(
       'kubelet-certificate-authority',
     )
 
   const parts = await splitChange(createTarget(released, 'hosts'), undefined)
-  expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifies)).toEqual([
+  expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifiesKubelets)).toEqual([
     false,
     false,
     true,
@@ -89,39 +89,39 @@ it('API servers verify the kubelets only after every node has its certificate', 
   expect(parts[0].cluster.machines).toEqual(released.machines)
 })
 
-it('a kept image of etcd counts only while it is newer', () => {
+it('a kept etcd image counts only while it is newer', () => {
   const imageWith = (etcdImage) => selectEtcdImage({ keep: { etcdImage }, etcd: {} }).reference
   expect(imageWith('mirror:5000/etcd:3.6.100-0')).toBe('mirror:5000/etcd:3.6.100-0')
   expect(imageWith('mirror:5000/etcd:3.6.2-0')).toBe(getComponentImage('etcd').reference)
 })
 
 describe('an upload', () => {
-  const file = (path) => {
+  const createFile = (path) => {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), '')
     return join(root, path)
   }
 
-  /** The programs and image archives that w-1 receives. */
-  const sent = async (cluster, { present = [], isAdopted = true }) => {
-    const programs = [
+  /** The binaries and image archives that w-1 receives. */
+  const upload = async (cluster, { present = [], isAdopted = true }) => {
+    const binaries = [
       'usr/local/bin/containerd',
       'usr/local/bin/kubeadm',
       'usr/local/bin/kubelet',
       'opt/cni/bin/bridge',
     ]
 
-    for (const path of programs) file(`layer/${path}`)
+    for (const path of binaries) createFile(`layer/${path}`)
     const images = ['coredns', 'kube-proxy', 'pause'].map((name) => ({
       reference: name,
-      archive: file(`${name}.tar`),
+      archive: createFile(`${name}.tar`),
       digest: `new-${name}`,
     }))
 
-    const versions = Object.fromEntries(programs.map((path) => [path.split('/').at(-1), '2']))
-    const listed = `REF TYPE DIGEST\n${present.map((name) => `${name} x owners-${name}\n`).join('')}`
+    const versions = Object.fromEntries(binaries.map((path) => [path.split('/').at(-1), '2']))
+    const imageList = `REF TYPE DIGEST\n${present.map((name) => `${name} x owners-${name}\n`).join('')}`
     const fleet = fakeFleet(cluster.machines, (script) =>
-      script.includes('images ls 2>') ? { stdout: listed } : {},
+      script.includes('images ls 2>') ? { stdout: imageList } : {},
     )
 
     if (isAdopted) await fleet.machine('w-1').write([{ path: adoptedStamp, content: 'x' }])
@@ -139,15 +139,18 @@ describe('an upload', () => {
     }
   }
 
-  it('replaces no program and no image of a kept node', async () => {
-    expect(await sent(adopted, { present: ['kube-proxy', 'pause'] })).toEqual({
+  it('replaces no binary and no image of a kept node', async () => {
+    expect(await upload(adopted, { present: ['kube-proxy', 'pause'] })).toEqual({
       parts: ['coredns.tar', 'kubeadm'],
       versions: 'kubeadm 2\n',
     })
   })
 
-  it('gives a new node all programs, but no kube-proxy without the programs for the kept mode', async () => {
-    const { parts } = await sent({ ...adopted, machines: released.machines }, { isAdopted: false })
+  it('gives a new node all binaries, but no kube-proxy without the tools for the kept mode', async () => {
+    const { parts } = await upload(
+      { ...adopted, machines: released.machines },
+      { isAdopted: false },
+    )
     expect(parts).toEqual([
       'bridge',
       'containerd',
@@ -159,26 +162,26 @@ describe('an upload', () => {
   })
 
   it('leaves the running kube-proxy its image during the upgrade', async () => {
-    const { parts } = await sent(released, { present: ['kube-proxy', 'pause'] })
+    const { parts } = await upload(released, { present: ['kube-proxy', 'pause'] })
     expect(parts).toEqual(['bridge', 'containerd', 'coredns.tar', 'kubeadm', 'kubelet'])
   })
 })
 
-describe('the end of keep in a cluster file', () => {
+describe('removing keep from a cluster file', () => {
   it('leaves the rest of what quorate adopt wrote', () => {
     const load = (text) => loadCluster(text, 'prod.yaml').cluster
     expect(load(withoutKeptComponents(toYaml(adopted)))).toEqual(load(toYaml(released)))
 
-    const staying = { corefile: true, etcdImage: 'etcd:3.6.100' }
+    const remainingKeep = { corefile: true, etcdImage: 'etcd:3.6.100' }
     const text = toYaml({
       ...adopted,
-      keep: { ...adopted.keep, ...staying, unverifiedKubelets: true },
+      keep: { ...adopted.keep, ...remainingKeep, unverifiedKubelets: true },
     })
 
-    expect(load(withoutKeptComponents(text)).keep).toEqual(staying)
+    expect(load(withoutKeptComponents(text)).keep).toEqual(remainingKeep)
   })
 
-  it('never gives kube-proxy the mode nftables if the machines are in the subnet of Services', () => {
+  it('never gives kube-proxy the mode nftables if the machines are in the Service subnet', () => {
     const kept = {
       overlappingSubnets: true,
       kubeProxy: { mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.34.3' },
@@ -228,13 +231,13 @@ it.each([
       evictionHard: { 'memory.available': '1Gi' },
       ...(merges === false && { mergeDefaultEvictionSettings: false }),
     }
-    const old = { ...adopted, kubernetesVersion: 'v1.32.3', kubelet: { config } }
+    const oldCluster = { ...adopted, kubernetesVersion: 'v1.32.3', kubelet: { config } }
 
-    expect(parse(textOf(old, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard).toEqual(
-      evictionHard,
-    )
+    expect(
+      parse(renderFile(oldCluster, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard,
+    ).toEqual(evictionHard)
     for (const name of ['w-1', 'cp-1']) {
-      expect(JSON.stringify(filesOf(old, name))).not.toContain('mergeDefault')
+      expect(JSON.stringify(renderFiles(oldCluster, name))).not.toContain('mergeDefault')
     }
   },
 )

@@ -28,24 +28,24 @@ describe.skipIf(!etcdPath || !serverPath)(
       await etcd?.stop()
     })
 
-    const contextOf = (more = {}) => ({
+    const createContext = (overrides = {}) => ({
       cluster: adopted,
       api: async () => server.client,
       forgetApi: () => {},
       emit: () => {},
-      ...more,
+      ...overrides,
     })
 
-    const asOwner = async (path: string, object: object) => {
+    const applyAsUser = async (path: string, object: object) => {
       const call = { body: object, headers: { 'content-type': 'application/apply-patch+yaml' } }
       expect(
         (await server.client.raw('PATCH', `${path}?fieldManager=kubectl&force=true`, call)).status,
       ).toBeLessThan(300)
     }
 
-    it('what the owner changed before quorate adopt is no edit, and what changed afterwards is', async () => {
+    it('what the user changed before quorate adopt is no edit, and what changed afterwards is', async () => {
       const edit = (Corefile: string) =>
-        asOwner('/api/v1/namespaces/kube-system/configmaps/coredns', {
+        applyAsUser('/api/v1/namespaces/kube-system/configmaps/coredns', {
           apiVersion: 'v1',
           kind: 'ConfigMap',
           metadata: { name: 'coredns' },
@@ -53,10 +53,10 @@ describe.skipIf(!etcdPath || !serverPath)(
         })
 
       await edit('.:53 { before }')
-      const ctx = contextOf({
+      const ctx = createContext({
         adopted: {
           machines: new Map(),
-          objects: await readOriginalObjects(contextOf(), server.client),
+          objects: await readOriginalObjects(createContext(), server.client),
         },
       })
 
@@ -75,7 +75,7 @@ describe.skipIf(!etcdPath || !serverPath)(
         template: { metadata: { labels }, spec: { containers } },
       }
 
-      const add = (name) =>
+      const createDaemonSet = (name) =>
         server.client.create({
           apiVersion: 'apps/v1',
           kind: 'DaemonSet',
@@ -83,10 +83,10 @@ describe.skipIf(!etcdPath || !serverPath)(
           spec,
         })
 
-      await add('cilium')
+      await createDaemonSet('cilium')
       expect(await hasCalico(server.client)).toBe(false)
 
-      await add('calico-node')
+      await createDaemonSet('calico-node')
       expect(await hasCalico(server.client)).toBe(true)
     })
 
@@ -101,7 +101,7 @@ describe.skipIf(!etcdPath || !serverPath)(
       }
 
       const restart = async () => {
-        await asOwner(path, slice)
+        await applyAsUser(path, slice)
         const addresses = async () =>
           (await server.client.get(path)).endpoints?.flatMap(({ addresses }) => addresses)
 
@@ -111,7 +111,7 @@ describe.skipIf(!etcdPath || !serverPath)(
         )
       }
 
-      const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
+      const ctx = createContext({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
       await withKubernetesService({ run: restart }, new Map([['cp-2', server.client]])).run(
         ctx,
         'cp-1',
@@ -130,7 +130,7 @@ describe.skipIf(!etcdPath || !serverPath)(
           metadata.name === 'kubernetes' ? [] : endpoints.flatMap(({ addresses }) => addresses),
         )
 
-      const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
+      const ctx = createContext({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
       const declare = withoutSpareSlice({
         observe: async () => ({ state: 'done' }),
         run: async () => {},
@@ -140,18 +140,18 @@ describe.skipIf(!etcdPath || !serverPath)(
       expect(await addresses()).toEqual([])
 
       // The slice of the API servers has only the last one.
-      const last = {
+      const lastSlice = {
         endpoints: [{ addresses: [adopted.machines.find(({ name }) => name === 'cp-1').address] }],
       }
-      const client = { find: async () => last, apply: (object) => server.client.apply(object) }
-      let atRestart: string[]
+      const client = { find: async () => lastSlice, apply: (object) => server.client.apply(object) }
+      let addressesAtRestart: string[]
 
       await withKubernetesService(
-        { run: async () => (atRestart = await addresses()) },
+        { run: async () => (addressesAtRestart = await addresses()) },
         new Map([['cp-2', client]]),
       ).run(ctx, 'cp-1')
 
-      expect(atRestart).toEqual([adopted.endpoint.address])
+      expect(addressesAtRestart).toEqual([adopted.endpoint.address])
       expect(await declare.observe(ctx, '')).toMatchObject({ state: 'todo' })
 
       await declare.run(ctx, '')
@@ -159,16 +159,16 @@ describe.skipIf(!etcdPath || !serverPath)(
     })
 
     it('finds a policy that rejects the namespace of the test pods or their DaemonSet', async () => {
-      const found = async () => {
+      const listRejections = async () => {
         const context = {
           baseline: { cluster: adopted, takeover: {} },
-          session: async () => ({ ctx: contextOf() }),
+          session: async () => ({ ctx: createContext() }),
         }
 
         return (await validateAdmission(context)).map(({ data }) => data.reasons).join()
       }
 
-      expect(await found()).toBe('')
+      expect(await listRejections()).toBe('')
       expect(await server.client.find('/api/v1/namespaces/quorate-system')).toBeUndefined()
 
       const common = { apiVersion: 'admissionregistration.k8s.io/v1', metadata: { name: 'team' } }
@@ -200,7 +200,9 @@ describe.skipIf(!etcdPath || !serverPath)(
 
       await vi.waitFor(
         async () =>
-          expect(await found()).toMatch(/^Namespace: .*name a team; DaemonSet .*name a team$/),
+          expect(await listRejections()).toMatch(
+            /^Namespace: .*name a team; DaemonSet .*name a team$/,
+          ),
         { timeout: 60_000 },
       )
     })
@@ -208,7 +210,7 @@ describe.skipIf(!etcdPath || !serverPath)(
     describe('after a restart of a kubelet', () => {
       const pods = '/api/v1/namespaces/default/pods'
 
-      const report = (name: string, status: string, second = 0) =>
+      const reportReady = (name: string, status: string, second = 0) =>
         server.client.patch(`${pods}/${name}/status`, {
           status: {
             phase: 'Running',
@@ -218,7 +220,7 @@ describe.skipIf(!etcdPath || !serverPath)(
           },
         })
 
-      const renew = (second: number) =>
+      const renewLease = (second: number) =>
         server.client.apply({
           apiVersion: 'coordination.k8s.io/v1',
           kind: 'Lease',
@@ -250,17 +252,19 @@ describe.skipIf(!etcdPath || !serverPath)(
           })
         }
 
-        await report('broken', 'False')
+        await reportReady('broken', 'False')
       })
 
-      /** The seconds of the wait. `kubelet` has what it does in each second. */
-      const waited = async (
+      /**
+       * Returns how many seconds the step waited. `kubelet` maps a second to the kubelet's action.
+       */
+      const measureWait = async (
         kubelet: Record<number, () => Promise<unknown>>,
         endpoint = server.client,
       ): Promise<number> => {
-        await Promise.all([report('web', 'True'), renew(0)])
+        await Promise.all([reportReady('web', 'True'), renewLease(0)])
         let second = 0
-        const ctx = contextOf({
+        const ctx = createContext({
           endpoint,
           clock: { nowMs: () => second * 1000, sleep: async () => kubelet[++second]?.() },
         })
@@ -275,25 +279,27 @@ describe.skipIf(!etcdPath || !serverPath)(
 
       it('waits for the pods that were Ready, and does not trust the status from before', async () => {
         expect(
-          await waited({
-            1: () => renew(1),
-            3: () => report('web', 'False', 3),
-            20: () => report('web', 'True', 20),
+          await measureWait({
+            1: () => renewLease(1),
+            3: () => reportReady('web', 'False', 3),
+            20: () => reportReady('web', 'True', 20),
           }),
         ).toBe(20)
       })
 
       it('accepts a pod that stays Ready when the new kubelet has had the time to probe it', async () => {
-        expect(await waited({ 4: () => renew(4) })).toBe(19)
+        expect(await measureWait({ 4: () => renewLease(4) })).toBe(19)
       })
 
       it('does not wait for a kubelet whose endpoint a later step starts', async () => {
-        expect(await waited({}, { version: () => Promise.reject(new Error('no route')) })).toBe(15)
+        expect(
+          await measureWait({}, { version: () => Promise.reject(new Error('no route')) }),
+        ).toBe(15)
       })
 
       it('names the pods when it gives up', async () => {
         await expect(
-          waited({ 0: () => report('web', 'False'), 1: () => renew(1) }),
+          measureWait({ 0: () => reportReady('web', 'False'), 1: () => renewLease(1) }),
         ).rejects.toMatchObject({
           problem: { code: 'Q8621', data: { pods: 'default/web' } },
         })

@@ -5,8 +5,8 @@ import { guestScript } from '../../../src/machine/guest-script.js'
 const inNewNetwork = (script: string) =>
   spawnSync('unshare', ['--net', 'sh', '-e'], { input: script, encoding: 'utf8' })
 
-const step = (verb: string): string =>
-  `(set +e\n${guestScript('steps/old-proxy-rules.sh', { verb, patience: 0 })}\n)`
+const step = (command: string): string =>
+  `(set +e\n${guestScript('steps/old-proxy-rules.sh', { verb: command, patience: 0 })}\n)`
 
 const previousRules = `iptables-nft-restore <<END
 *nat
@@ -57,6 +57,7 @@ describe.runIf(inNewNetwork(previousRules + newRules).status === 0)(
       const { stdout, stderr } = inNewNetwork(
         [previousRules, `${step('remove')} || ${step('find')}`].join('\n'),
       )
+
       expect({ stdout, stderr }).toEqual({
         stdout: 'iptables-nft\n',
         stderr: 'kube-proxy has not started with nftables on this node\n',

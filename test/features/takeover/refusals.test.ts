@@ -18,12 +18,14 @@ const machines = adopted.machines.map(({ name, address }) => ({
 
 const takeover = { v: 1, machines, objects: [] }
 
-const ownersWithout = (empty = '') =>
-  new Map(adopted.machines.map(({ name }) => [name, name === empty ? {} : { kubeletRuns: true }]))
+const ownersWithout = (emptyMachine = '') =>
+  new Map(
+    adopted.machines.map(({ name }) => [name, name === emptyMachine ? {} : { kubeletRuns: true }]),
+  )
 
-/** `files`: what cp-2 has now. */
-const refusals = async (
-  more,
+/** The names of the problems that refuse the takeover. `files` are the current files of cp-2. */
+const listRefusals = async (
+  baselineOverrides,
   {
     running = adopted,
     files = { [manifest]: 'found' },
@@ -39,7 +41,7 @@ const refusals = async (
     await validateTakeover({
       baseline: baselineOf(
         { kind: 'apply' },
-        { cluster: running, owners: ownersWithout(), ...more },
+        { cluster: running, owners: ownersWithout(), ...baselineOverrides },
         running,
       ),
       target: {
@@ -65,71 +67,74 @@ const refusals = async (
 
 it('takes over a cluster as it was found, also with a node that is not Ready', async () => {
   expect(
-    await refusals({ takeover, checks: [holds('endpoint/answers'), fails('nodes/ready', 'w-1')] }),
+    await listRefusals({
+      takeover,
+      checks: [holds('endpoint/answers'), fails('nodes/ready', 'w-1')],
+    }),
   ).toEqual([])
 })
 
 it('does not begin without all etcd members, but continues', async () => {
   const checks = [fails('etcd/voting', 'cp-1')]
-  expect(await refusals({ takeover, checks })).toEqual(['cluster-unhealthy'])
-  expect(await refusals({ takeover, checks, intended: changeOf(adopted) })).toEqual([])
+  expect(await listRefusals({ takeover, checks })).toEqual(['cluster-unhealthy'])
+  expect(await listRefusals({ takeover, checks, intended: changeOf(adopted) })).toEqual([])
 })
 
-it('does not lose a change by hand, and takes its own for none', async () => {
+it('does not lose a manual edit, and does not mistake its own change for one', async () => {
   const files = { [manifest]: 'edited' }
-  expect(await refusals({ takeover }, { files })).toEqual(['changed-since-adoption cp-2'])
-  expect(await refusals({ takeover }, { files, overwrite: true })).toEqual([])
+  expect(await listRefusals({ takeover }, { files })).toEqual(['changed-since-adoption cp-2'])
+  expect(await listRefusals({ takeover }, { files, overwrite: true })).toEqual([])
   expect(
-    await refusals({ takeover }, { files: { ...files, [recordPath(manifest)]: 'edited' } }),
+    await listRefusals({ takeover }, { files: { ...files, [recordPath(manifest)]: 'edited' } }),
   ).toEqual([])
 })
 
-it('gives etcd no older version', async () => {
-  expect(await refusals({ takeover }, { etcd: '3.6.100' })).toEqual(['etcd-would-be-older'])
+it('does not downgrade etcd', async () => {
+  expect(await listRefusals({ takeover }, { etcd: '3.6.100' })).toEqual(['etcd-would-be-older'])
 
   const running = { ...adopted, keep: { ...adopted.keep, etcdImage: 'etcd:3.6.100-0' } }
-  expect(await refusals({ takeover }, { running, etcd: '3.6.100' })).toEqual([])
-  expect(await refusals({ cluster: adopted }, { running, etcd: '3.6.100' })).toEqual([
+  expect(await listRefusals({ takeover }, { running, etcd: '3.6.100' })).toEqual([])
+  expect(await listRefusals({ cluster: adopted }, { running, etcd: '3.6.100' })).toEqual([
     'etcd-would-be-older',
   ])
 })
 
-it('replaces kept programs only after the takeover, and changes the version only with them', async () => {
-  expect(await refusals({ takeover, cluster: released })).toEqual(['takeover-unfinished'])
-  expect(await refusals({ cluster: released })).toEqual([])
+it('replaces kept components only after the takeover, and changes the version only with them', async () => {
+  expect(await listRefusals({ takeover, cluster: released })).toEqual(['takeover-unfinished'])
+  expect(await listRefusals({ cluster: released })).toEqual([])
 
   const running = { ...adopted, kubernetesVersion: 'v1.36.3' }
-  expect(await refusals({ cluster: adopted }, { running })).toEqual(['kept-programs-outdated'])
-  expect(await refusals({ cluster: released }, { running })).toEqual([])
+  expect(await listRefusals({ cluster: adopted }, { running })).toEqual(['kept-programs-outdated'])
+  expect(await listRefusals({ cluster: released }, { running })).toEqual([])
 
   const withProxy = (image) => ({
     cluster: { ...released, keep: { kubeProxy: { mode: 'iptables', image } } },
   })
 
-  expect(await refusals(withProxy('kube-proxy:v1.36.3'), { running })).toEqual([
+  expect(await listRefusals(withProxy('kube-proxy:v1.36.3'), { running })).toEqual([
     'kept-programs-outdated',
   ])
   expect(
-    await refusals(withProxy(`kube-proxy:${released.kubernetesVersion}`), { running }),
+    await listRefusals(withProxy(`kube-proxy:${released.kubernetesVersion}`), { running }),
   ).toEqual([])
 })
 
 it('gives kube-proxy the mode nftables only if every kernel supports it', async () => {
-  expect(await refusals({ takeover }, { kernel: '5.10.0' })).toEqual([])
-  expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual([
+  expect(await listRefusals({ takeover }, { kernel: '5.10.0' })).toEqual([])
+  expect(await listRefusals({ cluster: released }, { kernel: '5.10.0' })).toEqual([
     'kernel-too-old w-1',
   ])
 })
 
-it('does not replace the programs of a node with cgroups v1, or with the data of containerd in another directory', async () => {
+it('does not replace the binaries of a node with cgroups v1, or with the data of containerd in another directory', async () => {
   const host = 'cgroup tmpfs\ncontainerd-folder /data/containerd\n'
-  expect(await refusals({ takeover }, { host })).toEqual([])
-  expect(await refusals({ cluster: released }, { host })).toEqual(
+  expect(await listRefusals({ takeover }, { host })).toEqual([])
+  expect(await listRefusals({ cluster: released }, { host })).toEqual(
     expect.arrayContaining(['cgroup-version-1 w-1', 'containerd-folder-differs w-1']),
   )
 })
 
-it('drains only a healthy cluster, but repairs a host that was installed again', async () => {
+it('drains only a healthy cluster, but repairs a host that was reinstalled', async () => {
   const cluster = {
     ...adopted,
     machines: adopted.machines.map((machine) =>
@@ -138,23 +143,23 @@ it('drains only a healthy cluster, but repairs a host that was installed again',
   }
 
   const checks = [fails('etcd/voting', 'cp-1')]
-  expect(await refusals({ cluster, checks })).toEqual(['cluster-unhealthy'])
+  expect(await listRefusals({ cluster, checks })).toEqual(['cluster-unhealthy'])
 
   const owners = ownersWithout('cp-1')
-  expect(await refusals({ cluster, checks, owners })).toEqual([])
+  expect(await listRefusals({ cluster, checks, owners })).toEqual([])
   expect(
-    await refusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) }),
+    await listRefusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) }),
   ).toEqual([])
 })
 
 it('sends no pods to a virtual IP that they cannot reach', async () => {
-  expect(await refusals({ takeover }, { pods: 'server\nserver\n' })).toEqual([
+  expect(await listRefusals({ takeover }, { pods: 'server\nserver\n' })).toEqual([
     'pods-cannot-reach-endpoint',
   ])
-  expect(await refusals({ takeover }, { pods: 'server\nendpoint\n' })).toEqual([])
+  expect(await listRefusals({ takeover }, { pods: 'server\nendpoint\n' })).toEqual([])
 
   const cluster = { ...adopted, keep: { ...adopted.keep, podsBypassBalancer: true } }
-  expect(await refusals({ takeover, cluster }, { pods: 'server\n' })).toEqual([])
+  expect(await listRefusals({ takeover, cluster }, { pods: 'server\n' })).toEqual([])
 })
 
 it('refuses keep for a new machine', async () => {
@@ -166,22 +171,22 @@ it('refuses keep for a new machine', async () => {
     ],
   }
 
-  expect(await refusals({ cluster })).toEqual(['nothing-to-keep w-9'])
+  expect(await listRefusals({ cluster })).toEqual(['nothing-to-keep w-9'])
 })
 
-it('refuses maintenance and drills until the takeover has ended, and leave while programs are kept', () => {
-  const refused = (kind, more = {}, cluster = adopted) =>
-    namesOf(runIdentityGuards(baselineOf({ kind }, { cluster, ...more })))
+it('refuses maintenance and drills until the takeover has ended, and leave while components are kept', () => {
+  const runGuards = (kind, baselineOverrides = {}, cluster = adopted) =>
+    namesOf(runIdentityGuards(baselineOf({ kind }, { cluster, ...baselineOverrides })))
 
   for (const kind of ['maintenance', 'drill']) {
-    expect(refused(kind, { takeover })).toEqual(['takeover-unfinished'])
-    expect(refused(kind, { takeover: { ...takeover, ended: true } })).toEqual([])
+    expect(runGuards(kind, { takeover })).toEqual(['takeover-unfinished'])
+    expect(runGuards(kind, { takeover: { ...takeover, ended: true } })).toEqual([])
   }
 
   for (const kind of ['apply', 'restore', 'operation']) {
-    expect(refused(kind, { takeover })).toEqual([])
+    expect(runGuards(kind, { takeover })).toEqual([])
   }
-  expect([refused('removal'), refused('removal', {}, released)]).toEqual([
+  expect([runGuards('removal'), runGuards('removal', {}, released)]).toEqual([
     ['adopted-cluster-stays'],
     [],
   ])

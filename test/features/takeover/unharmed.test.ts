@@ -13,7 +13,7 @@ import { declareNodes } from '../../../src/steps/nodes.js'
 import { bootstrap } from '../../plan/bootstrap.js'
 import { adopted, keep, released } from './clusters.js'
 
-const textOf = (cluster): string =>
+const renderWorkerFiles = (cluster): string =>
   machineFiles(cluster, getMachineByName(cluster.machines, 'w-1'), getTiming(cluster), {
     lab: false,
     isHost: true,
@@ -23,27 +23,28 @@ const textOf = (cluster): string =>
     .join('\n')
 
 it.each([/^PODS=/m, /^net\.bridge/m, /^shutdownGracePeriod: 30s/m])(
-  'a node gets %s only with the programs of quorate',
+  'a node gets %s only with the binaries of quorate',
   (line) => {
-    expect(textOf(adopted)).not.toMatch(line)
-    expect(textOf(released)).toMatch(line)
+    expect(renderWorkerFiles(adopted)).not.toMatch(line)
+    expect(renderWorkerFiles(released)).toMatch(line)
   },
 )
 
 it('no pod is sent to the endpoint if pods bypass the load balancer', () => {
-  const usesEndpoint = (cluster): string[] =>
+  const listKindsUsingEndpoint = (cluster): string[] =>
     clusterObjects(cluster).flatMap((object) =>
       JSON.stringify(object).includes(`"${cluster.endpoint.address}"`) ? [object.kind] : [],
     )
 
-  expect(usesEndpoint(adopted)).toEqual(['EndpointSlice', 'Endpoints', 'Deployment'])
-  expect(usesEndpoint({ ...adopted, keep: { podsBypassBalancer: true } })).toEqual([])
+  expect(listKindsUsingEndpoint(adopted)).toEqual(['EndpointSlice', 'Endpoints', 'Deployment'])
+  expect(listKindsUsingEndpoint({ ...adopted, keep: { podsBypassBalancer: true } })).toEqual([])
 })
 
 it('kube-proxy reaches a single control plane from a node that was left out', () => {
   const machines = adopted.machines.filter(({ name }) => ['cp-1', 'w-1'].includes(name))
   const endpoint = { address: getMachineByName(machines, 'cp-1').address, port: 6443 }
   const objects = clusterObjects({ ...adopted, balancer: 'node-local', endpoint, machines })
+
   expect(JSON.stringify(objects)).toContain(`server: https://${endpoint.address}:6443`)
 })
 
@@ -57,6 +58,7 @@ it.each([
   [{ evictionSoft: { 'nodefs.available': '20%' } }, 20e9],
 ])('an upload leaves the space that the kubelet needs with %j', async (config, bytes) => {
   const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ stdout: '100000000 1000\n' }))
+
   expect(
     await readEvictionThreshold(
       { ...adopted, kubelet: { config } },
@@ -95,15 +97,15 @@ it('a disk whose size cannot be read is an error, and no threshold of zero', asy
 })
 
 it('the kubelets of many workers restart one after another', () => {
-  const more = Array.from({ length: 9 }, (_, i) => ({
+  const extraWorkers = Array.from({ length: 9 }, (_, i) => ({
     name: `x-${i}`,
     address: `10.99.0.${101 + i}`,
     roles: ['worker'],
     keep,
   }))
 
-  const cluster = { ...adopted, machines: [...adopted.machines, ...more] }
-  const interrupts = new Set(more.map(({ name }) => `machines/configure/${name}`))
+  const cluster = { ...adopted, machines: [...adopted.machines, ...extraWorkers] }
+  const interrupts = new Set(extraWorkers.map(({ name }) => `machines/configure/${name}`))
   const { batches } = planRollout(cluster, expandStages(cluster, bootstrap), {
     interrupts,
     impaired: [],
@@ -112,7 +114,7 @@ it('the kubelets of many workers restart one after another', () => {
     movedMembers: [],
   })
 
-  expect(batches.map(({ machines }) => machines)).toEqual(more.map(({ name }) => [name]))
+  expect(batches.map(({ machines }) => machines)).toEqual(extraWorkers.map(({ name }) => [name]))
 })
 
 it('a control plane that announces the addresses of Services continues to do so', async () => {
@@ -127,9 +129,9 @@ it('a control plane that announces the addresses of Services continues to do so'
     list: async (path) => ({ items: path.endsWith('/nodes') ? items : [] }),
     find: async () => undefined,
   }
-  const planned = async (cluster) =>
+  const describePlan = async (cluster) =>
     JSON.stringify(await declareNodes.observe({ cluster, api: async () => client }))
 
-  expect(await planned(released)).toContain('exclude-from-external')
-  expect(await planned(adopted)).not.toContain('exclude-from-external')
+  expect(await describePlan(released)).toContain('exclude-from-external')
+  expect(await describePlan(adopted)).not.toContain('exclude-from-external')
 })

@@ -6,37 +6,37 @@ import { demo } from '../../../demo.js'
 
 const token = 'the-secret-token'
 
-const filesOf = (changes: Partial<Cluster>) =>
+const renderFiles = (changes: Partial<Cluster>) =>
   monitoringFiles(
     { ...demo, metrics: { enabled: true }, ...changes },
     { runbookUrl: 'https://docs.example', login: { token, ca: 'ca' } },
   )
 
-const documents = (changes: Partial<Cluster>, name: string) =>
-  parseAllDocuments(filesOf(changes).find((file) => file.name === name)?.content ?? '', {
+const parseDocuments = (changes: Partial<Cluster>, name: string) =>
+  parseAllDocuments(renderFiles(changes).find((file) => file.name === name)?.content ?? '', {
     version: '1.1',
   }).map((document) => document.toJS())
 
 it('only one file has the token, and only its owner can read it', () => {
-  const secret = filesOf({}).filter(({ content }) => content.includes(token))
-  expect(secret).toMatchObject([{ name: 'quorate-demo.token', mode: 0o600 }])
+  const filesWithToken = renderFiles({}).filter(({ content }) => content.includes(token))
+  expect(filesWithToken).toMatchObject([{ name: 'quorate-demo.token', mode: 0o600 }])
 })
 
-it('there is no job and no ServiceMonitor for a program that the cluster lacks', () => {
+it('there is no job and no ServiceMonitor for a component that the cluster does not run', () => {
   const nginx = { balancer: 'nginx-keepalived' } as const
   const jobs = ['quorate-apiserver', 'quorate-etcd', 'quorate-machine']
-  expect(documents(nginx, 'prometheus.yml')[0].scrape_configs).toMatchObject(
+  expect(parseDocuments(nginx, 'prometheus.yml')[0].scrape_configs).toMatchObject(
     jobs.map((job) => ({ job_name: `${job}-demo` })),
   )
 
-  const monitors = documents(nginx, 'quorate-kube-prometheus.yaml').filter(
+  const monitors = parseDocuments(nginx, 'quorate-kube-prometheus.yaml').filter(
     ({ kind }) => kind === 'ServiceMonitor',
   )
   expect(monitors.map(({ metadata }) => metadata.name)).toEqual(jobs)
 })
 
-it('a zone stays text for a reader of YAML 1.1', () => {
-  const [config] = documents(
+it('a zone stays a string for a YAML 1.1 parser', () => {
+  const [config] = parseDocuments(
     { machines: demo.machines.map((machine) => ({ ...machine, zone: 'no' })) },
     'prometheus.yml',
   )

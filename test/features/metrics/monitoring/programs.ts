@@ -24,12 +24,12 @@ const receiver = `require('node:http').createServer(async (request, response) =>
 }).listen(9099, '127.0.0.1')`
 
 /**
- * Prometheus, Alertmanager and a receiver of webhooks, on the loopback of a lab's network. `dir`
+ * Prometheus, Alertmanager and a webhook receiver, on the loopback of a lab's network. `dir`
  * has the files of `quorate metrics config`. Only the intervals are changed. Beside the unchanged
  * rules, a copy of each alert fires after `shortFor` and has the label copy=short.
  */
 export const startMonitoring = (namespace: string, dir: string, shortFor: string) => {
-  const inLab = [`--net=/run/netns/${namespace}`, '--']
+  const nsenterArgs = [`--net=/run/netns/${namespace}`, '--']
   const config = parse(read(join(dir, 'prometheus.yml')))
   const copies = (parse(read(join(dir, 'quorate-rules.yml'))) as Rules).groups
     .flatMap(({ rules }) => rules)
@@ -54,11 +54,14 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
 
   const start = (log: string, ...command: string[]) => {
     const output = openSync(join(dir, log), 'w')
-    return spawn('nsenter', [...inLab, ...command], { cwd: dir, stdio: ['ignore', output, output] })
+    return spawn('nsenter', [...nsenterArgs, ...command], {
+      cwd: dir,
+      stdio: ['ignore', output, output],
+    })
   }
 
   const listen = (port: number): string => `--web.listen-address=127.0.0.1:${port}`
-  const alone = '--cluster.listen-address='
+  const noClustering = '--cluster.listen-address='
   const children = [
     start('received', process.execPath, '-e', receiver),
     start(
@@ -67,7 +70,7 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
       '--config.file=alertmanager.yml',
       '--storage.path=alerts',
       listen(9093),
-      alone,
+      noClustering,
     ),
     start(
       'prometheus.log',
@@ -91,15 +94,15 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
       `http://127.0.0.1:9090/api/v1/${path}`,
     ]
 
-    return JSON.parse((await promisify(execFile)('nsenter', [...inLab, ...curl])).stdout).data
+    return JSON.parse((await promisify(execFile)('nsenter', [...nsenterArgs, ...curl])).stdout).data
   }
 
   return {
     query: async (expr: string): Promise<{ labels: Record<string, string>; value: number }[]> => {
       const { result } = await get('query', '--data-urlencode', `query=${expr}`)
-      return result.map((one: { metric: object; value: [number, string] }) => ({
-        labels: one.metric,
-        value: Number(one.value[1]),
+      return result.map((sample: { metric: object; value: [number, string] }) => ({
+        labels: sample.metric,
+        value: Number(sample.value[1]),
       }))
     },
     received: (): Notification[] =>

@@ -41,7 +41,7 @@ const promtool = (...args: string[]): void => {
   expect(status, `${error ?? ''}${stdout}${stderr}`).toBe(0)
 }
 
-const passes = (test: object): void => {
+const expectRuleTestToPass = (test: object): void => {
   const file = {
     rule_files: ['quorate-rules.yml'],
     evaluation_interval: '1m',
@@ -52,17 +52,17 @@ const passes = (test: object): void => {
   promtool('test', 'rules', 'test.yml')
 }
 
-const gives = (minute: number, expr: string, samples: Record<string, number>) => ({
+const queryTest = (minute: number, expr: string, samples: Record<string, number>) => ({
   expr,
   eval_time: `${minute}m`,
   exp_samples: Object.entries(samples).map(([labels, value]) => ({ labels, value })),
 })
 
 /** The number of different alerts of each name that have fired within the last minutes. */
-const fired = (minutes: number): string =>
+const firedAlertsQuery = (minutes: number): string =>
   `count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[${minutes}m]))`
 
-const counted = (names: readonly string[]): Record<string, number> =>
+const countByAlertName = (names: readonly string[]): Record<string, number> =>
   Object.fromEntries(
     names.map((name) => [
       `{alertname="Quorate${name}"}`,
@@ -70,7 +70,7 @@ const counted = (names: readonly string[]): Record<string, number> =>
     ]),
   )
 
-const both: Shape = { machines: true, haproxy: true, exporter: true }
+const allTargets: Shape = { machines: true, haproxy: true, exporter: true }
 const nginx: Shape = { machines: true, haproxy: false, exporter: false }
 const observed: Shape = { machines: false, haproxy: false, exporter: true }
 
@@ -155,35 +155,35 @@ const causes: [
 ]
 
 describe('with the real durations', () => {
-  const cases = causes.map(([broken, names, survived, shape = both]) => {
-    const seen =
+  const cases = causes.map(([broken, names, survived, shape = allTargets]) => {
+    const titleSuffix =
       shape === nginx ? ' with nginx' : shape === observed ? ' of an observed cluster' : ''
     return [
-      `${broken.join(', ') || 'nothing'}${seen}: ${names.join(', ') || 'no alert'}`,
+      `${broken.join(', ') || 'nothing'}${titleSuffix}: ${names.join(', ') || 'no alert'}`,
       { broken, names, survived, shape },
     ] as const
   })
 
   // A healthy cluster in the same Prometheus must hide nothing.
   it.each(cases)('%s, until the repair', (_, { broken, names, survived, shape }) => {
-    const during: Broken = (minute) => (minute >= 2 && minute < 36 ? broken : [])
+    const brokenAt: Broken = (minute) => (minute >= 2 && minute < 36 ? broken : [])
     const layers = ['etcd', 'api-server', 'balancer'].map((layer, i) => [
       `{layer="${layer}"}`,
       survived?.[i],
     ])
 
-    passes({
+    expectRuleTestToPass({
       input_series: [
-        ...seriesOf('prod', during, shape, 37),
-        ...seriesOf('other', () => [], both, 37),
+        ...seriesOf('prod', brokenAt, shape, 37),
+        ...seriesOf('other', () => [], allTargets, 37),
       ],
       promql_expr_test: [
-        gives(35, fired(1), counted(names)),
-        gives(37, fired(38), counted(names)),
-        gives(36, 'ALERTS', {}),
+        queryTest(35, firedAlertsQuery(1), countByAlertName(names)),
+        queryTest(37, firedAlertsQuery(38), countByAlertName(names)),
+        queryTest(36, 'ALERTS', {}),
         ...(survived
           ? [
-              gives(
+              queryTest(
                 2,
                 'sum by (layer) (quorate:failures_survived{cluster="prod"})',
                 Object.fromEntries(layers),
@@ -195,19 +195,22 @@ describe('with the real durations', () => {
   })
 
   it('each alert has a cause here', () => {
-    const tested = new Set(
+    const testedAlerts = new Set(
       [...causes.flatMap(([, names]) => names), 'Drift'].map((name) => `Quorate${name}`),
     )
-    expect(alerts.map(({ alert }) => alert).sort()).toEqual([...tested].sort())
+    expect(alerts.map(({ alert }) => alert).sort()).toEqual([...testedAlerts].sort())
   })
 
   it('drift is reported after six hours', () =>
-    passes({
+    expectRuleTestToPass({
       input_series: seriesOf('prod', () => ['drift', 'versions'], observed, 361),
-      promql_expr_test: [gives(359, fired(360), {}), gives(361, fired(360), counted(['Drift']))],
+      promql_expr_test: [
+        queryTest(359, firedAlertsQuery(360), {}),
+        queryTest(361, firedAlertsQuery(360), countByAlertName(['Drift'])),
+      ],
     }))
 
-  it.each([both, observed])(
+  it.each([allTargets, observed])(
     'machines that are down for 18 minutes each, without a pause, raise no alert: %o',
     (shape) => {
       const order = ['cp-1', 'cp-2', 'cp-3', 'lb-2', 'lb-1', 'w-1']
@@ -218,14 +221,14 @@ describe('with the real durations', () => {
         order[Math.floor(minute / 18)] ?? '',
       ]
 
-      passes({
+      expectRuleTestToPass({
         input_series: seriesOf('prod', rolling, shape, 110),
-        promql_expr_test: [gives(110, fired(111), {})],
+        promql_expr_test: [queryTest(110, firedAlertsQuery(111), {})],
       })
     },
   )
 
-  const says = (
+  const expectAlert = (
     broken: string,
     alertname: string,
     labels: object,
@@ -234,10 +237,10 @@ describe('with the real durations', () => {
     code: string,
     anchor: string,
   ) =>
-    passes({
+    expectRuleTestToPass({
       input_series: [
-        ...seriesOf('prod', () => [broken], both, 21),
-        ...seriesOf('other', (minute) => (minute > 19 ? [broken] : []), both, 21),
+        ...seriesOf('prod', () => [broken], allTargets, 21),
+        ...seriesOf('other', (minute) => (minute > 19 ? [broken] : []), allTargets, 21),
       ],
       alert_rule_test: [
         {
@@ -259,7 +262,7 @@ describe('with the real durations', () => {
 
   it('an alert names the machine, the command and the page', () => {
     const summary = 'The machine lb-2 of prod does not answer.'
-    says(
+    expectAlert(
       'lb-2',
       'QuorateMachineDown',
       { machine: 'lb-2', zone: 'a' },
@@ -272,7 +275,7 @@ describe('with the real durations', () => {
 
   it('an alert lists the failed checks of its own cluster', () => {
     const summary = 'Checks of prod fail: machines/clocks (Q5952).'
-    says(
+    expectAlert(
       'clocks',
       'QuorateChecksFail',
       {},
@@ -285,18 +288,19 @@ describe('with the real durations', () => {
 })
 
 it('each alert links to a heading of the problem pages, and is in the manual', () => {
-  const page = (path: string): string =>
+  const readPage = (path: string): string =>
     readFileSync(new URL(`../../../../docs/${path}`, import.meta.url), 'utf8')
 
-  const anchors = [...page('reference/codes.md').matchAll(/^### (.+)$/gm)].map(([, title = '']) =>
-    title
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}\- _]/gu, '')
-      .replaceAll(' ', '-'),
+  const anchors = [...readPage('reference/codes.md').matchAll(/^### (.+)$/gm)].map(
+    ([, title = '']) =>
+      title
+        .toLowerCase()
+        .replace(/[^\p{L}\p{N}\- _]/gu, '')
+        .replaceAll(' ', '-'),
   )
 
   for (const { alert, annotations } of alerts) {
     expect(anchors).toContain(annotations.runbook_url.split('#')[1])
-    expect(page('how-to/monitor-a-cluster.md')).toContain(`\`${alert}\``)
+    expect(readPage('how-to/monitor-a-cluster.md')).toContain(`\`${alert}\``)
   }
 })

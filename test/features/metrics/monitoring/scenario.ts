@@ -1,11 +1,11 @@
 /** The series of a cluster for `promtool test rules`, with one sample each minute. */
 
 /** A value, or none, at each minute. */
-type Course = (minute: number) => number | undefined
+type TimeSeries = (minute: number) => number | undefined
 
 /**
  * What is broken at a minute: `cp-1` is a whole machine, `cp-1 etcd` a part of it, `backup`
- * something of the cluster.
+ * a cluster-wide function.
  */
 export type Broken = (minute: number) => readonly string[]
 
@@ -16,33 +16,34 @@ export interface Shape {
 }
 
 const day = 86_400
-const planes = ['cp-1', 'cp-2', 'cp-3']
+const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 const balancers = ['lb-1', 'lb-2']
 
 /**
- * A model of how the programs react to what is broken. test/changes/metrics.test.ts has the real
+ * A model of how the components react to what is broken. test/changes/metrics.test.ts has the real
  * ones.
  */
-const stateOf = (broken: readonly string[]) => {
-  const has = (what: string): boolean => broken.includes(what)
+const modelState = (broken: readonly string[]) => {
+  const has = (failure: string): boolean => broken.includes(failure)
   const runs = (machine: string, part: string): boolean =>
     !has(machine) && !has(`${machine} ${part}`)
 
   const quorum =
-    planes.filter((machine) => runs(machine, 'etcd') && !has(`${machine} learner`)).length >= 2
-  const ready = (one: string): boolean =>
-    quorum && runs(one, 'etcd') && runs(one, 'apiserver') && !has(`${one} learner`)
+    controlPlanes.filter((machine) => runs(machine, 'etcd') && !has(`${machine} learner`)).length >=
+    2
+  const ready = (machine: string): boolean =>
+    quorum && runs(machine, 'etcd') && runs(machine, 'apiserver') && !has(`${machine} learner`)
 
-  const able = balancers.filter(
+  const eligible = balancers.filter(
     (balancer) => runs(balancer, 'haproxy') && runs(balancer, 'keepalived'),
   )
-  const holds = (one: string): boolean => able[0] === one || has('split')
-  const serves = able.length > 0 && planes.some(ready) && !has('network')
+  const holds = (machine: string): boolean => eligible[0] === machine || has('split')
+  const serves = eligible.length > 0 && controlPlanes.some(ready) && !has('network')
 
-  return { has, runs, quorum, ready, able, holds, serves }
+  return { has, runs, quorum, ready, eligible, holds, serves }
 }
 
-type State = ReturnType<typeof stateOf>
+type State = ReturnType<typeof modelState>
 type Value = (state: State, minute: number) => number | boolean | undefined
 
 export const seriesOf = (
@@ -51,107 +52,111 @@ export const seriesOf = (
   shape: Shape,
   minutes: number,
 ): { series: string; values: string }[] => {
-  const all = new Map<string, Course>()
+  const seriesByName = new Map<string, TimeSeries>()
 
-  const target = (job: string, labels: string, responses: (state: State) => boolean) => {
-    const nameOf = (metric: string, more: string): string =>
-      `${metric}{job="quorate-${job}",cluster="${cluster}"${labels}${more}}`
+  const addTarget = (job: string, labels: string, responds: (state: State) => boolean) => {
+    const formatName = (metric: string, extraLabels: string): string =>
+      `${metric}{job="quorate-${job}",cluster="${cluster}"${labels}${extraLabels}}`
 
-    all.set(nameOf('up', ''), (minute) => Number(responses(stateOf(broken(minute)))))
-    return (metric: string, value: Value, more = ''): void => {
-      all.set(nameOf(metric, more), (minute) => {
-        const state = stateOf(broken(minute))
-        const now = responses(state) ? value(state, minute) : undefined
-        return now === undefined ? undefined : Number(now)
+    seriesByName.set(formatName('up', ''), (minute) => Number(responds(modelState(broken(minute)))))
+    return (metric: string, value: Value, extraLabels = ''): void => {
+      seriesByName.set(formatName(metric, extraLabels), (minute) => {
+        const state = modelState(broken(minute))
+        const sample = responds(state) ? value(state, minute) : undefined
+        return sample === undefined ? undefined : Number(sample)
       })
     }
   }
 
-  const on = (machine: string, job: string) =>
-    target(job, `,machine="${machine}",zone="a",instance="${machine}:${job}"`, (s) => {
+  const addMachineTarget = (machine: string, job: string) =>
+    addTarget(job, `,machine="${machine}",zone="a",instance="${machine}:${job}"`, (state) => {
       return (
-        s.runs(machine, job) &&
-        s.runs(machine, 'metrics') &&
-        !s.has('network') &&
-        !(job === 'apiserver' && s.has('token'))
+        state.runs(machine, job) &&
+        state.runs(machine, 'metrics') &&
+        !state.has('network') &&
+        !(job === 'apiserver' && state.has('token'))
       )
     })
 
-  for (const one of shape.machines ? planes : []) {
-    on(one, 'apiserver')
-    const etcd = on(one, 'etcd')
-    etcd('etcd_server_has_leader', (s) => s.quorum)
-    etcd('etcd_server_is_learner', (s) => s.has(`${one} learner`))
-    etcd('etcd_mvcc_db_total_size_in_bytes', (s) => (s.has('full') ? 90 : 10))
+  for (const machine of shape.machines ? controlPlanes : []) {
+    addMachineTarget(machine, 'apiserver')
+    const etcd = addMachineTarget(machine, 'etcd')
+    etcd('etcd_server_has_leader', (state) => state.quorum)
+    etcd('etcd_server_is_learner', (state) => state.has(`${machine} learner`))
+    etcd('etcd_mvcc_db_total_size_in_bytes', (state) => (state.has('full') ? 90 : 10))
     etcd('etcd_server_quota_backend_bytes', () => 100)
 
-    const gauge = on(one, 'machine')
+    const gauge = addMachineTarget(machine, 'machine')
     const expiry = 'quorate_certificate_expiry_timestamp_seconds'
     gauge(
       expiry,
-      (s) => (s.has('certificate') || s.has('authority') ? 10 : 300) * day,
+      (state) => (state.has('certificate') || state.has('authority') ? 10 : 300) * day,
       ',name="/etc/kubernetes/pki/apiserver.crt"',
     )
 
     gauge(
       expiry,
-      (s) => (s.has('authority') ? 10 : 3000) * day,
+      (state) => (state.has('authority') ? 10 : 3000) * day,
       ',name="/etc/kubernetes/pki/front-proxy-ca.crt"',
     )
 
-    gauge('quorate_backup_failed', (s) => s.has('backup'))
+    gauge('quorate_backup_failed', (state) => state.has('backup'))
     gauge('quorate_backup_interval_seconds', () => 3600)
-    gauge('quorate_backup_configured_timestamp_seconds', (s) =>
-      s.has('just configured') ? 0 : -day,
+    gauge('quorate_backup_configured_timestamp_seconds', (state) =>
+      state.has('just configured') ? 0 : -day,
     )
-    gauge('quorate_backup_last_timestamp_seconds', (s, minute) => {
-      if (s.has('never') || s.has('just configured')) return undefined
-      return s.has('backup') || s.has('timer') ? -day : 60 * minute
+    gauge('quorate_backup_last_timestamp_seconds', (state, minute) => {
+      if (state.has('never') || state.has('just configured')) return undefined
+      return state.has('backup') || state.has('timer') ? -day : 60 * minute
     })
 
     gauge('quorate_balancers_needed', () => 1)
   }
 
-  for (const one of shape.machines ? balancers : []) {
-    const gauge = on(one, 'machine')
-    gauge('quorate_balancer_ready', (s) => s.able.includes(one))
-    gauge('quorate_balancer_holds_virtual_ip', (s) => s.holds(one))
+  for (const machine of shape.machines ? balancers : []) {
+    const gauge = addMachineTarget(machine, 'machine')
+    gauge('quorate_balancer_ready', (state) => state.eligible.includes(machine))
+    gauge('quorate_balancer_holds_virtual_ip', (state) => state.holds(machine))
     gauge('quorate_balancers_needed', () => 1)
 
-    const haproxy = shape.haproxy ? on(one, 'haproxy') : () => {}
-    for (const server of planes) {
+    const haproxy = shape.haproxy ? addMachineTarget(machine, 'haproxy') : () => {}
+    for (const server of controlPlanes) {
       haproxy(
         'haproxy_server_status',
-        (s) => s.ready(server) && !s.has(`${one} to ${server}`),
+        (state) => state.ready(server) && !state.has(`${machine} to ${server}`),
         `,proxy="readyz",server="${server}",state="UP"`,
       )
     }
   }
 
   if (shape.exporter) {
-    const gauge = target('exporter', '', (s) => !s.has('exporter'))
-    gauge('quorate_endpoint_ready', (s) => s.serves)
-    gauge('quorate_exporter_data_stale', (s) => s.has('stale'), ',part="checks"')
-    gauge('quorate_operation_running', (s) => s.has('change'))
-    gauge('quorate_drift_steps', (s) => s.has('drift'))
-    for (const one of [...planes, ...balancers, 'w-1']) {
-      gauge('quorate_machine_reachable', (s) => !s.has(one), `,machine="${one}",zone="z"`)
+    const gauge = addTarget('exporter', '', (state) => !state.has('exporter'))
+    gauge('quorate_endpoint_ready', (state) => state.serves)
+    gauge('quorate_exporter_data_stale', (state) => state.has('stale'), ',part="checks"')
+    gauge('quorate_operation_running', (state) => state.has('change'))
+    gauge('quorate_drift_steps', (state) => state.has('drift'))
+    for (const machine of [...controlPlanes, ...balancers, 'w-1']) {
+      gauge(
+        'quorate_machine_reachable',
+        (state) => !state.has(machine),
+        `,machine="${machine}",zone="z"`,
+      )
     }
 
-    for (const machine of planes) {
+    for (const machine of controlPlanes) {
       gauge(
         'quorate_component_ready',
-        (s) => s.ready(machine),
+        (state) => state.ready(machine),
         `,machine="${machine}",component="api-server"`,
       )
     }
 
     const checks: Record<string, (state: State) => boolean> = {
-      'control-plane/ready': (s) => !planes.every(s.ready),
-      'virtual-ip/standby': (s) => s.able.length < 2,
-      'backup/recent': (s) => s.has('backup'),
-      'nodes/versions': (s) => s.has('versions'),
-      'machines/clocks': (s) => s.has('clocks'),
+      'control-plane/ready': (state) => !controlPlanes.every(state.ready),
+      'virtual-ip/standby': (state) => state.eligible.length < 2,
+      'backup/recent': (state) => state.has('backup'),
+      'nodes/versions': (state) => state.has('versions'),
+      'machines/clocks': (state) => state.has('clocks'),
     }
 
     for (const [check, fails] of Object.entries(checks)) {
@@ -159,14 +164,14 @@ export const seriesOf = (
     }
     gauge(
       'quorate_check_problem',
-      (s) => s.has('clocks') || undefined,
+      (state) => state.has('clocks') || undefined,
       ',check="machines/clocks",code="Q5952"',
     )
   }
 
   // Prometheus marks a series as stale when a scrape lacks it.
-  return [...all].map(([series, at]) => ({
+  return [...seriesByName].map(([series, valueAt]) => ({
     series,
-    values: Array.from({ length: minutes + 1 }, (_, i) => at(i) ?? 'stale').join(' '),
+    values: Array.from({ length: minutes + 1 }, (_, i) => valueAt(i) ?? 'stale').join(' '),
   }))
 }

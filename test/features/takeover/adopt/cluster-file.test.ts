@@ -19,16 +19,16 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
-const described = (discovery: Discovery, wishes = {}) =>
+const draftClusterFile = (discovery: Discovery, options = {}) =>
   describeCluster(discovery, {
     name: 'kubernetes',
     directories: { plain: join(root, 'files'), secret: join(root, 'secret') },
-    ...wishes,
+    ...options,
   })
 
-/** Also proves that the file is valid. */
-const adopted = (discovery: Discovery, wishes = {}) => {
-  const { text, files, obstacles, notes } = described(discovery, wishes)
+/** Generates the cluster file, and verifies that it is valid. */
+const adopt = (discovery: Discovery, options = {}) => {
+  const { text, files, obstacles, notes } = draftClusterFile(discovery, options)
   expect([...findInstallerObstacles(discovery), ...obstacles]).toEqual([])
 
   for (const { path, text } of files) {
@@ -47,15 +47,16 @@ const adopted = (discovery: Discovery, wishes = {}) => {
   }
 }
 
-const refusals = (discovery: Discovery): string[] =>
-  described(discovery).obstacles.map(({ machine = '-', what }) => `${machine}: ${what}`)
+const listRefusals = (discovery: Discovery): string[] =>
+  draftClusterFile(discovery).obstacles.map(({ machine = '-', what }) => `${machine}: ${what}`)
 
 const conntrack = { maxPerCore: 32_768, min: 131_072 }
 const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd' }
 
-describe('the cluster file for a cluster of kubeadm', () => {
+describe('the cluster file for a kubeadm cluster', () => {
   it("has none of kubeadm's defaults, and says how one control plane becomes three", () => {
-    const { spec, text, notes } = adopted(kubeadmCluster().discovery)
+    const { spec, text, notes } = adopt(kubeadmCluster().discovery)
+
     expect(spec).toEqual({
       kubernetesVersion: 'v1.34.3',
       endpoint: { address: '10.99.0.21', port: 6443 },
@@ -86,8 +87,8 @@ describe('the cluster file for a cluster of kubeadm', () => {
   })
 
   it('has the flags that were added, changed, repeated and removed by hand', () => {
-    const it = kubeadmCluster(3)
-    it.addFlags(
+    const cluster = kubeadmCluster(3)
+    cluster.addFlags(
       'kube-apiserver',
       '--event-ttl',
       '2h',
@@ -96,12 +97,17 @@ describe('the cluster file for a cluster of kubeadm', () => {
       '--service-node-port-range=20000-22767',
     )
 
-    it.replaceFlag('kube-apiserver', 'enable-admission-plugins', 'NodeRestriction,AlwaysPullImages')
-    it.replaceFlag('kube-scheduler', 'bind-address')
-    it.replaceFlag('kube-controller-manager', 'allocate-node-cidrs')
-    it.addFlags('etcd', '--quota-backend-bytes=8589934592', '--initial-cluster-state=existing')
+    cluster.replaceFlag(
+      'kube-apiserver',
+      'enable-admission-plugins',
+      'NodeRestriction,AlwaysPullImages',
+    )
+    cluster.replaceFlag('kube-scheduler', 'bind-address')
+    cluster.replaceFlag('kube-controller-manager', 'allocate-node-cidrs')
+    cluster.addFlags('etcd', '--quota-backend-bytes=8589934592', '--initial-cluster-state=existing')
 
-    const { spec, read } = adopted(it.discovery, { name: 'shop' })
+    const { spec, read } = adopt(cluster.discovery, { name: 'shop' })
+
     expect(spec.controlPlane.extraArgs).toEqual({
       apiServer: {
         'event-ttl': '2h',
@@ -120,9 +126,9 @@ describe('the cluster file for a cluster of kubeadm', () => {
   })
 
   it('has what runs after years of changes, and names what disagrees', () => {
-    const it = kubeadmCluster(3)
+    const cluster = kubeadmCluster(3)
     for (const n of [1, 2, 3]) {
-      it.replaceFlag(
+      cluster.replaceFlag(
         'etcd',
         'listen-metrics-urls',
         `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`,
@@ -130,12 +136,13 @@ describe('the cluster file for a cluster of kubeadm', () => {
       )
     }
 
-    it.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
-    it.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
-    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
+    cluster.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
+    cluster.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
+    cluster.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
       '\ncontrolPlaneEndpoint: 10.99.0.11:6443\n'
 
-    const { spec, notes } = adopted(it.discovery)
+    const { spec, notes } = adopt(cluster.discovery)
+
     expect([spec.metrics, spec.etcd ?? {}, spec.endpoint.address]).toEqual([
       { enabled: true },
       {},
@@ -148,15 +155,15 @@ describe('the cluster file for a cluster of kubeadm', () => {
   })
 
   it('copies the files that flags name, and keeps secrets apart', () => {
-    const it = kubeadmCluster(3)
+    const cluster = kubeadmCluster(3)
     const policy = 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n'
     const secret = btoa('k'.repeat(32))
     const resources = [
       { resources: ['secrets'], providers: [{ aescbc: { keys: [{ name: 'one', secret }] } }] },
     ]
 
-    it.addFile('/srv/audit.yaml', policy)
-    it.addFile(
+    cluster.addFile('/srv/audit.yaml', policy)
+    cluster.addFile(
       '/etc/kubernetes/pki/enc.yaml',
       JSON.stringify({
         apiVersion: 'apiserver.config.k8s.io/v1',
@@ -165,27 +172,27 @@ describe('the cluster file for a cluster of kubeadm', () => {
       }),
     )
 
-    it.addFile(
+    cluster.addFile(
       '/etc/admission/all.yaml',
       'kind: AdmissionConfiguration\nplugins:\n- name: EventRateLimit\n  path: limits.yaml\n',
     )
-    it.mount('kube-apiserver', 'policy', '/srv/audit.yaml', '/policy.yaml')
-    it.mount('kube-apiserver', 'log', '/var/log/audit')
-    it.mount('kube-apiserver', 'admission', '/etc/admission')
+    cluster.mount('kube-apiserver', 'policy', '/srv/audit.yaml', '/policy.yaml')
+    cluster.mount('kube-apiserver', 'log', '/var/log/audit')
+    cluster.mount('kube-apiserver', 'admission', '/etc/admission')
 
-    it.addFlags(
+    cluster.addFlags(
       'kube-apiserver',
       '--audit-policy-file=/policy.yaml',
       '--audit-log-path=/var/log/audit/api.log',
     )
 
-    it.addFlags(
+    cluster.addFlags(
       'kube-apiserver',
       '--encryption-provider-config=/etc/kubernetes/pki/enc.yaml',
       '--admission-control-config-file=/etc/admission/all.yaml',
     )
 
-    const { spec, text, notes, read } = adopted(it.discovery)
+    const { spec, text, notes, read } = adopt(cluster.discovery)
     const { files, extraArgs, patches } = spec.controlPlane
     expect(files.apiServer).toEqual({
       'audit-policy-file': 'files/audit-policy.yaml',
@@ -207,16 +214,16 @@ describe('the cluster file for a cluster of kubeadm', () => {
   })
 
   it('has a patch with the rest of a static pod', () => {
-    const it = kubeadmCluster()
+    const cluster = kubeadmCluster()
     const [env, sidecar] = [[{ name: 'GOGC', value: '50' }], { name: 'kms', image: 'kms:1' }]
-    it.editPod('kube-apiserver', (container, spec) => {
+    cluster.editPod('kube-apiserver', (container, spec) => {
       Object.assign(container, { env, resources: { requests: { cpu: '250m', memory: '1Gi' } } })
       container.livenessProbe.failureThreshold = 20
       spec.containers.push(sidecar)
     })
 
-    const { spec, read } = adopted(it.discovery)
-    const own = {
+    const { spec, read } = adopt(cluster.discovery)
+    const apiServerPatch = {
       name: 'kube-apiserver',
       env,
       resources: { requests: { memory: '1Gi' } },
@@ -224,39 +231,41 @@ describe('the cluster file for a cluster of kubeadm', () => {
     }
 
     expect(parse(read(spec.controlPlane.patches[0]))).toEqual({
-      spec: { containers: [own, sidecar] },
+      spec: { containers: [apiServerPatch, sidecar] },
     })
   })
 
   it('has the settings of nodes: for all, and for one', () => {
-    const it = kubeadmCluster()
-    it.editKubelet({
+    const cluster = kubeadmCluster()
+    cluster.editKubelet({
       maxPods: 150,
       evictionHard: { 'memory.available': '1Gi' },
       nodeStatusUpdateFrequency: '4s',
     })
 
-    it.editKubelet({ cpuManagerPolicy: 'static', serverTLSBootstrap: true }, 'w-1')
-    it.host('w-1').live.processes[0].argv.push(
-      '--v=4',
-      '--node-ip=10.99.0.31',
-      '--node-labels=tier=front',
-    )
+    cluster.editKubelet({ cpuManagerPolicy: 'static', serverTLSBootstrap: true }, 'w-1')
+    cluster
+      .host('w-1')
+      .live.processes[0].argv.push('--v=4', '--node-ip=10.99.0.31', '--node-labels=tier=front')
 
-    it.host('w-1').files.push({ path: '/etc/containerd/certs.d/docker.io/hosts.toml', text: '' })
-    Object.assign(it.node('w-1').metadata.labels, {
+    cluster
+      .host('w-1')
+      .files.push({ path: '/etc/containerd/certs.d/docker.io/hosts.toml', text: '' })
+    Object.assign(cluster.node('w-1').metadata.labels, {
       tier: 'front',
       'topology.kubernetes.io/zone': 'b',
       'feature.node.kubernetes.io/avx': 'true',
     })
 
-    it.node('w-1').spec.taints.push(
-      { key: 'gpu', value: 'yes', effect: 'NoSchedule' },
-      { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' },
-    )
-    it.node('cp-1').spec.taints = []
+    cluster
+      .node('w-1')
+      .spec.taints.push(
+        { key: 'gpu', value: 'yes', effect: 'NoSchedule' },
+        { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' },
+      )
+    cluster.node('cp-1').spec.taints = []
 
-    const { spec, notes } = adopted(it.discovery)
+    const { spec, notes } = adopt(cluster.discovery)
     expect(spec.kubelet).toEqual({
       config: {
         maxPods: 150,
@@ -278,8 +287,8 @@ describe('the cluster file for a cluster of kubeadm', () => {
   })
 
   it('has the settings of kube-proxy and CoreDNS', () => {
-    const it = kubeadmCluster()
-    it.editProxy((config) =>
+    const cluster = kubeadmCluster()
+    cluster.editProxy((config) =>
       Object.assign(config, {
         mode: 'ipvs',
         ipvs: { ...config.ipvs, strictARP: true },
@@ -287,11 +296,11 @@ describe('the cluster file for a cluster of kubeadm', () => {
       }),
     )
 
-    const { coredns } = it.discovery.api.configMaps
-    const usual = coredns.Corefile
-    coredns.Corefile = `${usual.replace('/etc/resolv.conf', '10.0.0.1 10.0.0.2')}corp.example:53 {\n errors\n cache 30\n forward . 10.1.0.1\n}\n`
+    const { coredns } = cluster.discovery.api.configMaps
+    const defaultCorefile = coredns.Corefile
+    coredns.Corefile = `${defaultCorefile.replace('/etc/resolv.conf', '10.0.0.1 10.0.0.2')}corp.example:53 {\n errors\n cache 30\n forward . 10.1.0.1\n}\n`
 
-    const { spec } = adopted(it.discovery)
+    const { spec } = adopt(cluster.discovery)
     expect(spec.kubeProxy).toEqual({
       config: { conntrack, ipvs: { strictARP: true }, iptables: { localhostNodePorts: false } },
     })
@@ -306,49 +315,47 @@ describe('the cluster file for a cluster of kubeadm', () => {
       stubDomains: { 'corp.example': ['10.1.0.1'] },
     })
 
-    for (const other of [
-      usual.replace('ready', 'ready\n log'),
-      usual.replace('ttl 30', 'ttl 5'),
-      `${usual}a:53 {\n whoami\n}`,
+    for (const customCorefile of [
+      defaultCorefile.replace('ready', 'ready\n log'),
+      defaultCorefile.replace('ttl 30', 'ttl 5'),
+      `${defaultCorefile}a:53 {\n whoami\n}`,
     ]) {
-      expect(corefileSettings(other, 'cluster.local')).toBeUndefined()
+      expect(corefileSettings(customCorefile, 'cluster.local')).toBeUndefined()
     }
 
-    coredns.Corefile = usual.replace('loop', '')
-    it.discovery.api.daemonSets = []
-    expect(adopted(it.discovery).spec).toMatchObject({
+    coredns.Corefile = defaultCorefile.replace('loop', '')
+    cluster.discovery.api.daemonSets = []
+    expect(adopt(cluster.discovery).spec).toMatchObject({
       kubeProxy: { enabled: false },
       keep: { corefile: true },
     })
   })
 
-  it("leaves the owner's etcd and load balancer as they are", () => {
-    const it = kubeadmCluster(2)
-    for (const host of it.discovery.hosts) {
+  it("leaves the user's etcd and load balancer as they are", () => {
+    const cluster = kubeadmCluster(2)
+    for (const host of cluster.discovery.hosts) {
       host.files = host.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
     }
 
-    it.replaceFlag(
+    cluster.replaceFlag(
       'kube-apiserver',
       'etcd-servers',
       'https://10.99.0.41:2379,https://10.99.0.42:2379',
     )
 
-    it.addFlags('kube-apiserver', '--etcd-prefix=/shop')
+    cluster.addFlags('kube-apiserver', '--etcd-prefix=/shop')
     const pem = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`
     for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt']) {
-      it.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
+      cluster.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
     }
-    it.addFile('/etc/kubernetes/pki/apiserver-etcd-client.key', pem('RSA PRIVATE KEY'))
-    it.discovery.endpoint = { host: 'api.example.org', address: '10.99.0.10', port: 443 }
+    cluster.addFile('/etc/kubernetes/pki/apiserver-etcd-client.key', pem('RSA PRIVATE KEY'))
+    cluster.discovery.endpoint = { host: 'api.example.org', address: '10.99.0.10', port: 443 }
 
-    it.host('cp-2').live.certificates[0].names.push(
-      'api.example.org',
-      'old.example.org',
-      '192.0.2.7',
-    )
+    cluster
+      .host('cp-2')
+      .live.certificates[0].names.push('api.example.org', 'old.example.org', '192.0.2.7')
 
-    const { spec } = adopted(it.discovery)
+    const { spec } = adopt(cluster.discovery)
     expect(spec.endpoint).toEqual({
       name: 'api.example.org',
       address: '10.99.0.10',
@@ -362,8 +369,8 @@ describe('the cluster file for a cluster of kubeadm', () => {
     expect(spec.machines[0].roles).toEqual(['control-plane'])
     expect(spec.keep.podsBypassBalancer).toBe(true)
 
-    it.host('w-1').live.resolved['api.example.org'] = ['10.99.0.10', '10.99.0.9']
-    expect(adopted(it.discovery).spec.endpoint).not.toHaveProperty('address')
+    cluster.host('w-1').live.resolved['api.example.org'] = ['10.99.0.10', '10.99.0.9']
+    expect(adopt(cluster.discovery).spec.endpoint).not.toHaveProperty('address')
   })
 
   it.each([
@@ -387,64 +394,70 @@ describe('the cluster file for a cluster of kubeadm', () => {
     const { discovery } = kubeadmCluster()
     discovery.api.configMaps.coredns.Corefile += 'a:53 {\n whoami\n}'
     discovery.api.disruptionBudgets = []
-    expect(adopted(discovery).spec.dns).toEqual({ replicas: 2 })
+    expect(adopt(discovery).spec.dns).toEqual({ replicas: 2 })
 
     change(discovery.api.deployments[0].spec.template.spec, discovery.api)
-    expect(adopted(discovery)).toMatchObject({
+    expect(adopt(discovery)).toMatchObject({
       spec: { dns: { enabled: false } },
       notes: expect.stringContaining(reason),
     })
   })
 
   it('lets control planes serve applications as before', () => {
-    const it = kubeadmCluster(3)
-    it.node('cp-2').spec.taints[0].effect = 'PreferNoSchedule'
+    const cluster = kubeadmCluster(3)
+    cluster.node('cp-2').spec.taints[0].effect = 'PreferNoSchedule'
+
     expect(
-      adopted(it.discovery).spec.machines.map(({ roles }) => roles.includes('worker')),
+      adopt(cluster.discovery).spec.machines.map(({ roles }) => roles.includes('worker')),
     ).toEqual([false, true, false, true])
   })
 
-  it("has no time for a shutdown that contradicts the owner's", () => {
-    const it = kubeadmCluster()
-    it.editKubelet({ shutdownGracePeriod: '5s' })
-    expect(adopted(it.discovery).spec.kubelet.config).toEqual({
+  it("has no shutdown grace period that contradicts the user's", () => {
+    const cluster = kubeadmCluster()
+    cluster.editKubelet({ shutdownGracePeriod: '5s' })
+
+    expect(adopt(cluster.discovery).spec.kubelet.config).toEqual({
       shutdownGracePeriod: '5s',
       shutdownGracePeriodCriticalPods: '0s',
     })
   })
 
   it('does not give kube-proxy another pod subnet', () => {
-    const it = kubeadmCluster()
-    it.editProxy((config) => Object.assign(config, { clusterCIDR: '172.20.0.0/16' }))
-    expect(refusals(it.discovery)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
+    const cluster = kubeadmCluster()
+    cluster.editProxy((config) => Object.assign(config, { clusterCIDR: '172.20.0.0/16' }))
+
+    expect(listRefusals(cluster.discovery)).toEqual([
+      expect.stringContaining('clusterCIDR 172.20.0.0/16'),
+    ])
   })
 
   it('keeps the minor version 3.7 of etcd, and refuses a later one', () => {
-    const it = kubeadmCluster()
-    it.discovery.etcd[0].version = '3.7.0'
+    const cluster = kubeadmCluster()
+    cluster.discovery.etcd[0].version = '3.7.0'
 
-    const { spec } = adopted(it.discovery)
+    const { spec } = adopt(cluster.discovery)
     expect([spec.etcd, spec.keep.etcdImage]).toEqual([{ version: '3.7' }, undefined])
 
-    it.discovery.etcd[0].version = '3.8.0'
-    expect(refusals(it.discovery)).toEqual([
+    cluster.discovery.etcd[0].version = '3.8.0'
+    expect(listRefusals(cluster.discovery)).toEqual([
       'cp-1: it runs etcd 3.8.0, and quorate operates etcd up to 3.7',
     ])
   })
 
   it('keeps the image of an etcd that is newer than that of quorate', () => {
-    const it = kubeadmCluster()
-    it.discovery.etcd[0].version = '3.6.999'
-    expect(adopted(it.discovery).spec.keep.etcdImage).toBe('registry.k8s.io/etcd:3.6.5-0')
+    const cluster = kubeadmCluster()
+    cluster.discovery.etcd[0].version = '3.6.999'
+
+    expect(adopt(cluster.discovery).spec.keep.etcdImage).toBe('registry.k8s.io/etcd:3.6.5-0')
   })
 })
 
 describe('load balancers with keepalived', () => {
-  const withBalancers = (names: string[], more = '') => {
+  const withBalancers = (names: string[], extraSections = '') => {
     const { discovery } = kubeadmCluster(3)
     discovery.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
 
-    const haproxy = `defaults\n mode tcp\nlisten api\n bind *:6443\n server cp-1 10.99.0.21:6443 check\n server cp-2 10.99.0.22:6443 check\n${more}`
+    const haproxy = `defaults\n mode tcp\nlisten api\n bind *:6443\n server cp-1 10.99.0.21:6443 check\n server cp-2 10.99.0.22:6443 check\n${extraSections}`
     const keepalived =
       'vrrp_instance api {\n interface eth0\n virtual_router_id 51\n virtual_ipaddress {\n 10.99.0.10\n }\n}\n'
 
@@ -456,11 +469,11 @@ describe('load balancers with keepalived', () => {
       )
 
       host.live.processes.push(
-        ...['haproxy', 'keepalived'].map((one) =>
-          running(one, [], {
-            unit: `${one}.service`,
-            executable: `/usr/sbin/${one}`,
-            configs: [host.files[one === 'haproxy' ? 0 : 1].path],
+        ...['haproxy', 'keepalived'].map((component) =>
+          running(component, [], {
+            unit: `${component}.service`,
+            executable: `/usr/sbin/${component}`,
+            configs: [host.files[component === 'haproxy' ? 0 : 1].path],
           }),
         ),
       )
@@ -473,7 +486,7 @@ describe('load balancers with keepalived', () => {
   }
 
   it('become machines, with their router ID', () => {
-    const { spec } = adopted(withBalancers(['lb-1', 'lb-2']))
+    const { spec } = adopt(withBalancers(['lb-1', 'lb-2']))
     expect(spec).toMatchObject({ balancer: 'haproxy-keepalived', virtualRouterId: 51 })
     expect(spec.machines[0]).toEqual({ name: 'lb-1', address: '10.99.0.11', roles: ['balancer'] })
   })
@@ -492,7 +505,8 @@ describe('load balancers with keepalived', () => {
     discovery.api.networkPolicies = [
       { metadata: { name: 'api', namespace: 'shop' }, spec: { egress } },
     ]
-    expect(adopted(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
+
+    expect(adopt(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
   })
 
   it.each([
@@ -504,26 +518,27 @@ describe('load balancers with keepalived', () => {
     (policy, bypasses) => {
       const discovery = withBalancers(['lb-1', 'lb-2'])
       discovery.api.pluginPolicies = [{ metadata: { name: 'api' }, ...policy }]
-      expect(adopted(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
+
+      expect(adopt(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
     },
   )
 
   it('are refused if others may exist, or if they serve something else, unless they stay', () => {
-    expect(refusals(withBalancers(['lb-1']))).toEqual([
+    expect(listRefusals(withBalancers(['lb-1']))).toEqual([
       '-: further load balancers than lb-1 may share the virtual IP',
     ])
 
-    const shared = withBalancers(
+    const sharedBalancers = withBalancers(
       ['lb-1', 'lb-2'],
       'listen shop\n bind *:80\n server w-1 10.99.0.31:30080\n',
     )
 
-    expect(refusals(shared)).toEqual([
+    expect(listRefusals(sharedBalancers)).toEqual([
       expect.stringMatching(/^lb-1: haproxy also serves/),
       expect.stringMatching(/^lb-2: haproxy also serves/),
     ])
 
-    const { spec } = adopted(shared, { keepBalancers: true })
+    const { spec } = adopt(sharedBalancers, { keepBalancers: true })
     expect([spec.balancer, spec.machines.length]).toEqual(['external', 4])
   })
 })
@@ -540,15 +555,15 @@ describe('a cluster with Pacemaker', () => {
     return discovery
   }
 
-  it('keeps it as a load balancer of the owner', () => {
-    const { spec, notes } = adopted(withPacemaker())
+  it('keeps it as an external load balancer', () => {
+    const { spec, notes } = adopt(withPacemaker())
     expect(spec.balancer).toBe('external')
     expect(notes).toContain('Pacemaker stays yours')
   })
 
-  it('is refused if Pacemaker runs a program that quorate restarts', () => {
+  it('is refused if Pacemaker runs a component that quorate restarts', () => {
     expect(
-      refusals(
+      listRefusals(
         withPacemaker(
           'class="ocf" provider="site" type="haproxy"',
           'class="systemd" type="kubelet"',
@@ -564,35 +579,37 @@ describe('a cluster with Pacemaker', () => {
 
 describe('what a cluster file cannot express', () => {
   it('is named all at once, without secrets', () => {
-    const it = kubeadmCluster(3)
-    it.node('w-1').status.nodeInfo = {
+    const cluster = kubeadmCluster(3)
+    cluster.node('w-1').status.nodeInfo = {
       kubeletVersion: 'v1.30.5',
       containerRuntimeVersion: 'cri-o://1.33.0',
     }
-    it.host('cp-3').live.digests['/etc/kubernetes/pki/sa.pub'] = 'other'
-    it.replaceFlag('kube-apiserver', 'secure-port', '8443', 'cp-1')
-    it.replaceFlag('kube-scheduler', 'v', '5', 'cp-2')
-    it.replaceFlag('etcd', 'data-dir', '/data', 'cp-3')
+    cluster.host('cp-3').live.digests['/etc/kubernetes/pki/sa.pub'] = 'other'
+    cluster.replaceFlag('kube-apiserver', 'secure-port', '8443', 'cp-1')
+    cluster.replaceFlag('kube-scheduler', 'v', '5', 'cp-2')
+    cluster.replaceFlag('etcd', 'data-dir', '/data', 'cp-3')
 
-    it.editPod(
+    cluster.editPod(
       'kube-controller-manager',
-      (one) =>
-        Object.assign(one, { env: [{ name: 'HTTPS_PROXY', value: 'http://me:hunter2@proxy' }] }),
+      (container) =>
+        Object.assign(container, {
+          env: [{ name: 'HTTPS_PROXY', value: 'http://me:hunter2@proxy' }],
+        }),
       'cp-1',
     )
 
-    it.editKubelet({ tlsCertFile: '/etc/ssl/node.crt' }, 'w-1')
-    it.discovery.etcd[1].version = '3.5.9'
-    it.discovery.api.deployments[0].spec.template.spec.nodeSelector = { dns: 'yes' }
-    it.host('cp-1').live.certificates.push({
+    cluster.editKubelet({ tlsCertFile: '/etc/ssl/node.crt' }, 'w-1')
+    cluster.discovery.etcd[1].version = '3.5.9'
+    cluster.discovery.api.deployments[0].spec.template.spec.nodeSelector = { dns: 'yes' }
+    cluster.host('cp-1').live.certificates.push({
       path: '/etc/kubernetes/pki/etcd/server.crt',
       names: ['cp-1', '::1', 'etcd.example'],
     })
-    it.replaceFlag('kube-apiserver', 'etcd-prefix', '/other', 'cp-3')
-    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
+    cluster.replaceFlag('kube-apiserver', 'etcd-prefix', '/other', 'cp-3')
+    cluster.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
       'featureGates: { RootlessControlPlane: true }'
 
-    const found = refusals(it.discovery)
+    const reasons = listRefusals(cluster.discovery)
     for (const expected of [
       /^w-1: .*CRI-O/,
       /^w-1: .*v1\.30\.5/,
@@ -608,38 +625,38 @@ describe('what a cluster file cannot express', () => {
       /^cp-3: .*under \/other/,
       /RootlessControlPlane/,
     ]) {
-      expect(found).toContainEqual(expect.stringMatching(expected))
+      expect(reasons).toContainEqual(expect.stringMatching(expected))
     }
 
-    expect(found.join()).not.toContain('hunter2')
+    expect(reasons.join()).not.toContain('hunter2')
   })
 
-  it('includes other CPUs, old systems, and an etcd of the owner that quorate would replace', () => {
-    const it = kubeadmCluster()
-    Object.assign(it.host('w-1').live, { os: 'ubuntu 20.04', processor: 'riscv64' })
+  it('includes other architectures, old systems, and a user-managed etcd that quorate would replace', () => {
+    const cluster = kubeadmCluster()
+    Object.assign(cluster.host('w-1').live, { os: 'ubuntu 20.04', processor: 'riscv64' })
 
-    const plane = it.host('cp-1')
-    plane.files = plane.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
-    plane.live.processes.unshift(
+    const controlPlane = cluster.host('cp-1')
+    controlPlane.files = controlPlane.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
+    controlPlane.live.processes.unshift(
       running('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }),
     )
-    plane.live.digests['/etc/kubernetes/pki/etcd/peer.crt'] = 'digest'
+    controlPlane.live.digests['/etc/kubernetes/pki/etcd/peer.crt'] = 'digest'
 
-    expect(refusals(it.discovery).join('\n')).toMatch(
+    expect(listRefusals(cluster.discovery).join('\n')).toMatch(
       /ubuntu 20\.04.*riscv64.*etcd is in \/usr\/local\/bin.*etcd has its certificates/s,
     )
   })
 
   it('includes other versions, IPv6 and unknown pod subnets', () => {
-    const it = kubeadmCluster()
-    it.discovery.api.version = 'v1.30.4'
-    it.replaceFlag('kube-apiserver', 'service-cluster-ip-range', '10.96.0.0/12,fd00::/112')
-    it.replaceFlag('kube-controller-manager', 'cluster-cidr')
-    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
-    it.editProxy((config) => Object.assign(config, { clusterCIDR: '' }))
+    const cluster = kubeadmCluster()
+    cluster.discovery.api.version = 'v1.30.4'
+    cluster.replaceFlag('kube-apiserver', 'service-cluster-ip-range', '10.96.0.0/12,fd00::/112')
+    cluster.replaceFlag('kube-controller-manager', 'cluster-cidr')
+    cluster.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
+    cluster.editProxy((config) => Object.assign(config, { clusterCIDR: '' }))
 
-    expect(refusals(it.discovery).join('\n')).toMatch(
-      /Kubernetes v1\.30\.4.*no program names the podSubnet.*fd00::/s,
+    expect(listRefusals(cluster.discovery).join('\n')).toMatch(
+      /Kubernetes v1\.30\.4.*no component specifies the podSubnet.*fd00::/s,
     )
   })
 
@@ -648,9 +665,10 @@ describe('what a cluster file cannot express', () => {
     ['RKE2', running('kubelet', [], { executable: '/var/lib/rancher/rke2/bin/kubelet' })],
     ['Kubespray', running('kubelet', ['--config=/etc/kubernetes/kubelet-config.yaml'])],
     ['binaries', running('kube-apiserver', [], { unit: 'kube-apiserver.service' })],
-  ])('includes a cluster of %s, by name', (name, process) => {
+  ])('includes a cluster installed with %s, by name', (name, process) => {
     const host = bareHost('one', '10.99.0.21')
     host.live.processes.push(process)
+
     expect(findInstallerObstacles({ hosts: [host], unexamined: [] } as Discovery)).toEqual([
       { what: expect.stringContaining(name), next: expect.any(String) },
     ])

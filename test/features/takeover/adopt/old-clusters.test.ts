@@ -38,7 +38,7 @@ const adopt = ({
 
   return {
     text,
-    ways: [
+    nextSteps: [
       ...new Set([...findInstallerObstacles(discovery), ...obstacles].map(({ next }) => next)),
     ],
   }
@@ -52,22 +52,24 @@ describe('adopt', () => {
     ['v1.34.7', '3.6.5', undefined],
     ['v1.35.1', '3.6.6', undefined],
     ['v1.37.2', '3.7.0', '3.7'],
-  ])('accepts %s and keeps its etcd %s', (version, etcd, kept) => {
-    const { text, ways } = adopt({ version, etcd })
-    expect(ways).toEqual([])
-    expect(parse(text).spec.etcd?.version).toBe(kept)
+  ])('accepts %s and keeps its etcd %s', (version, etcd, keptVersion) => {
+    const { text, nextSteps } = adopt({ version, etcd })
+
+    expect(nextSteps).toEqual([])
+    expect(parse(text).spec.etcd?.version).toBe(keptVersion)
     expect(
       loadCluster(text, 'cluster.yaml').problems.filter(({ severity }) => severity === 'error'),
     ).toEqual([])
   })
 
   it.each(['ubuntu 22.04', 'ubuntu 24.10', 'ubuntu 26.04', 'debian 12'])('accepts %s', (os) => {
-    expect(adopt({ os }).ways).toEqual([])
+    expect(adopt({ os }).nextSteps).toEqual([])
   })
 
   it('records a kubelet that is three minor versions behind', () => {
-    const { text, ways } = adopt({ worker: 'v1.30.2' })
-    expect(ways).toEqual([])
+    const { text, nextSteps } = adopt({ worker: 'v1.30.2' })
+
+    expect(nextSteps).toEqual([])
     expect(parse(text).spec.machines.map(({ keep }) => keep.kubeletVersion)).toEqual([
       undefined,
       undefined,
@@ -82,8 +84,8 @@ describe('adopt', () => {
     [{ etcd: '3.5.9' }, /update etcd to 3\.5\.11/],
     [{ os: 'ubuntu 20.04' }, /upgrade its operating system/],
     [{ runtime: 'cri-o://1.33.0' }, /migrate the node to containerd/],
-  ])('names the way from %o', (cluster, way) => {
-    expect(adopt(cluster).ways).toEqual([expect.stringMatching(way)])
+  ])('names the next step for %o', (cluster, nextStep) => {
+    expect(adopt(cluster).nextSteps).toEqual([expect.stringMatching(nextStep)])
   })
 })
 
@@ -107,6 +109,6 @@ it.each([
   ['2.2.1', '2.4.2', false],
   ['2.5.0', '2.4.2', false],
   ['an unknown version', '2.4.2', false],
-])('containers of containerd %s go on under %s: %s', (from, to, goOn) => {
-  expect(takesOverContainers(from, to)).toBe(goOn)
+])('containers of containerd %s keep running under %s: %s', (from, to, keepRunning) => {
+  expect(takesOverContainers(from, to)).toBe(keepRunning)
 })

@@ -15,7 +15,7 @@ const pods = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'et
 const manifest = (pod: string): string => `/etc/kubernetes/manifests/${pod}.yaml`
 const kubeletConfig = '/var/lib/kubelet/config.yaml'
 
-export const running = (program: string, argv: string[] = [], more = {}) => ({
+export const running = (program: string, argv: string[] = [], overrides = {}) => ({
   program,
   argv,
   flags: Object.fromEntries(
@@ -24,7 +24,7 @@ export const running = (program: string, argv: string[] = [], more = {}) => ({
   executable: `/usr/bin/${program}`,
   paths: {},
   configs: [],
-  ...more,
+  ...overrides,
 })
 
 export const bareHost = (name: string, address: string) => ({
@@ -45,12 +45,12 @@ export const bareHost = (name: string, address: string) => ({
   },
 })
 
-/** A cluster with kubeadm's defaults, and functions that change it as its owner would. */
+/** A cluster with kubeadm's defaults, and functions that change it as a user would. */
 export const kubeadmCluster = (count = 1) => {
-  const planes = Array.from({ length: count }, (_, i) =>
+  const controlPlanes = Array.from({ length: count }, (_, i) =>
     bareHost(`cp-${i + 1}`, `10.99.0.${21 + i}`),
   )
-  const hosts = [...planes, bareHost('w-1', '10.99.0.31')]
+  const hosts = [...controlPlanes, bareHost('w-1', '10.99.0.31')]
 
   for (const { files, live } of hosts) {
     files.push({ path: kubeletConfig, text: fixture('kubelet') })
@@ -63,7 +63,7 @@ export const kubeadmCluster = (count = 1) => {
     live.processes.push(running('kubelet', argv))
   }
 
-  for (const { name, files, live } of planes) {
+  for (const { name, files, live } of controlPlanes) {
     for (const pod of pods) {
       files.push({
         path: manifest(pod),
@@ -79,7 +79,7 @@ export const kubeadmCluster = (count = 1) => {
   }
 
   const objects = parse(fixture('objects'))
-  const ofKind = (kind: string) => objects.filter((object) => object.kind === kind)
+  const listByKind = (kind: string) => objects.filter((object) => object.kind === kind)
   const role = 'node-role.kubernetes.io/control-plane'
 
   const nodes = hosts.map((host) => ({
@@ -87,16 +87,16 @@ export const kubeadmCluster = (count = 1) => {
       name: host.name,
       labels: {
         'kubernetes.io/hostname': host.name,
-        ...(planes.includes(host) ? { [role]: '' } : {}),
+        ...(controlPlanes.includes(host) ? { [role]: '' } : {}),
       },
     },
-    spec: { taints: planes.includes(host) ? [{ key: role, effect: 'NoSchedule' }] : [] },
+    spec: { taints: controlPlanes.includes(host) ? [{ key: role, effect: 'NoSchedule' }] : [] },
     status: {
       nodeInfo: { kubeletVersion: 'v1.34.3', containerRuntimeVersion: 'containerd://1.7.24' },
     },
   }))
 
-  const members = planes.map(({ name, live }) => ({
+  const members = controlPlanes.map(({ name, live }) => ({
     name,
     peerUrls: [`https://${live.address}:2380`],
     isLearner: false,
@@ -108,33 +108,37 @@ export const kubeadmCluster = (count = 1) => {
     api: {
       version: 'v1.34.3',
       nodes,
-      daemonSets: ofKind('DaemonSet'),
-      deployments: ofKind('Deployment'),
-      services: ofKind('Service'),
+      daemonSets: listByKind('DaemonSet'),
+      deployments: listByKind('Deployment'),
+      services: listByKind('Service'),
       configMaps: Object.fromEntries(
-        ofKind('ConfigMap').map(({ metadata, data }) => [metadata.name, data]),
+        listByKind('ConfigMap').map(({ metadata, data }) => [metadata.name, data]),
       ),
     },
-    etcd: planes.map(({ name }) => ({ machine: name, version: '3.6.5', members })),
+    etcd: controlPlanes.map(({ name }) => ({ machine: name, version: '3.6.5', members })),
     unexamined: [],
   } as Discovery
 
-  const edited = (text: string, change): string => {
+  const editYaml = (text: string, change): string => {
     const content = parse(text)
     change(content)
     return stringify(content)
   }
 
-  const edit = (path: string, change, only?: string): void => {
+  const edit = (path: string, change, onlyHost?: string): void => {
     for (const file of hosts
-      .filter(({ name }) => name === (only ?? name))
+      .filter(({ name }) => name === (onlyHost ?? name))
       .flatMap(({ files }) => files)) {
-      if (file.path === path) file.text = edited(file.text, change)
+      if (file.path === path) file.text = editYaml(file.text, change)
     }
   }
 
-  const editPod = (pod: string, change, only?: string) =>
-    edit(manifest(pod), (one) => change(one.spec.containers[0], one.spec), only)
+  const editPod = (pod: string, change, onlyHost?: string) =>
+    edit(
+      manifest(pod),
+      (podManifest) => change(podManifest.spec.containers[0], podManifest.spec),
+      onlyHost,
+    )
 
   return {
     discovery,
@@ -143,28 +147,29 @@ export const kubeadmCluster = (count = 1) => {
     node: (name: string) => nodes.find((node) => node.metadata.name === name),
     addFlags: (pod: string, ...flags: string[]) =>
       editPod(pod, ({ command }) => command.push(...flags)),
-    replaceFlag: (pod: string, name: string, value?: string, only?: string) =>
+    replaceFlag: (pod: string, name: string, value?: string, onlyHost?: string) =>
       editPod(
         pod,
-        (one) => {
-          one.command = [
-            ...one.command.filter((word) => !word.startsWith(`--${name}=`)),
+        (container) => {
+          container.command = [
+            ...container.command.filter((arg) => !arg.startsWith(`--${name}=`)),
             ...(value ? [`--${name}=${value}`] : []),
           ]
         },
-        only,
+        onlyHost,
       ),
     mount: (pod: string, name: string, path: string, mountPath = path) =>
       editPod(pod, ({ volumeMounts }, { volumes }) => {
         volumeMounts.push({ name, mountPath })
         volumes.push({ name, hostPath: { path } })
       }),
-    addFile: (path: string, text: string) => planes.map(({ files }) => files.push({ path, text })),
-    editKubelet: (fields: object, only?: string) =>
-      edit(kubeletConfig, (one) => Object.assign(one, fields), only),
+    addFile: (path: string, text: string) =>
+      controlPlanes.map(({ files }) => files.push({ path, text })),
+    editKubelet: (fields: object, onlyHost?: string) =>
+      edit(kubeletConfig, (config) => Object.assign(config, fields), onlyHost),
     editProxy: (change) => {
       const data = discovery.api.configMaps['kube-proxy']
-      data['config.conf'] = edited(data['config.conf'], change)
+      data['config.conf'] = editYaml(data['config.conf'], change)
     },
   }
 }
