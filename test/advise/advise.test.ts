@@ -30,17 +30,17 @@ afterEach(() => {
   rmSync(root, { recursive: true })
 })
 
-const run = (...words: string[]) => cli(['advise', ...words], { operations: { advise } })
-const json = async (...words: string[]) => JSON.parse((await run(...words, '-o', 'json')).out)
+const run = (...args: string[]) => cli(['advise', ...args], { operations: { advise } })
+const runAsJson = async (...args: string[]) => JSON.parse((await run(...args, '-o', 'json')).out)
 
 const sample = sampleReport({ compared: false })
 
-const drilled = (name: string, id: string, probe: { spanMs: number; returnedMs?: number }) => {
-  const like = sample.faults.find((fault) => fault.id === 'machine-power-loss-etcd')
+const recordDrill = (name: string, id: string, probe: { spanMs: number; returnedMs?: number }) => {
+  const sampleFault = sample.faults.find((fault) => fault.id === 'machine-power-loss-etcd')
   const measured = [
     {
-      ...like?.measured[0],
-      probe: like?.predicted.probe,
+      ...sampleFault?.measured[0],
+      probe: sampleFault?.predicted.probe,
       failed: 9,
       returnedMs: undefined,
       ...probe,
@@ -51,12 +51,16 @@ const drilled = (name: string, id: string, probe: { spanMs: number; returnedMs?:
   mkdirSync(directory, { recursive: true })
   writeFileSync(
     join(directory, 'report.json'),
-    JSON.stringify({ ...sample, faults: [{ ...like, id, measured, repeats: [], times: {} }] }),
+    JSON.stringify({
+      ...sample,
+      faults: [{ ...sampleFault, id, measured, repeats: [], times: {} }],
+    }),
   )
 }
 
 it('fits on one screen, with its assumptions', async () => {
   const { status, out } = await run(join(root, 'c.yaml'))
+
   expect(status).toBe(0)
   expect(out.split('\n').length).toBeLessThanOrEqual(24)
   expect(out.split('\n').filter((line) => line.length > 80)).toEqual([])
@@ -64,15 +68,15 @@ it('fits on one screen, with its assumptions', async () => {
   for (const text of [
     'every 180 days and is back after 4 h',
     'Pods keep running',
-    'proven backup',
+    'verified backup',
     'no drill of prod',
   ]) {
     expect(out).toContain(text)
   }
 })
 
-it('names the fewest machines that keep the limit', async () => {
-  const given = [
+it('recommends the fewest machines that stay within the allowed downtime', async () => {
+  const flags = [
     '--failure-interval',
     '1y',
     '--repair-time',
@@ -82,18 +86,22 @@ it('names the fewest machines that keep the limit', async () => {
     '--allowed-downtime',
   ]
 
-  expect((await json(...given, '2h')).recommended).toMatchObject({ machines: 1 })
-  expect((await json(...given, '1h')).recommended).toMatchObject({ machines: 3, etcd: 'stacked' })
-  expect((await run(...given, '1s')).out).toContain('none of these is enough')
+  expect((await runAsJson(...flags, '2h')).recommended).toMatchObject({ machines: 1 })
+  expect((await runAsJson(...flags, '1h')).recommended).toMatchObject({
+    machines: 3,
+    etcd: 'stacked',
+  })
+  expect((await run(...flags, '1s')).out).toContain('none of these is enough')
 })
 
 it('uses the last drill that lost a machine', async () => {
-  drilled('2026-01-01T00-00-00', 'control-plane-power', { spanMs: 50_000, returnedMs: 1 })
-  drilled('2026-02-01T00-00-00', 'holder-isolated', { spanMs: 30_000, returnedMs: 1 })
-  drilled('2026-03-01T00-00-00', 'proxy-kill', { spanMs: 10, returnedMs: 1 })
+  recordDrill('2026-01-01T00-00-00', 'control-plane-power', { spanMs: 50_000, returnedMs: 1 })
+  recordDrill('2026-02-01T00-00-00', 'holder-isolated', { spanMs: 30_000, returnedMs: 1 })
+  recordDrill('2026-03-01T00-00-00', 'proxy-kill', { spanMs: 10, returnedMs: 1 })
   mkdirSync(join(getDrillsDir('prod', 'lab'), '2026-04-01T00-00-00'))
 
-  const { assumptions, options } = await json(join(root, 'c.yaml'), '--failure-interval', '1y')
+  const { assumptions, options } = await runAsJson(join(root, 'c.yaml'), '--failure-interval', '1y')
+
   expect(assumptions).toMatchObject({
     failure: { ms: 30_000, fault: 'holder-isolated' },
     reboot: { source: 'prediction' },
@@ -102,15 +110,17 @@ it('uses the last drill that lost a machine', async () => {
 })
 
 it('counts a failover that did not happen as a repair', async () => {
-  drilled('2026-01-01T00-00-00', 'control-plane-power', { spanMs: 50_000 })
-  const { options } = await json(join(root, 'c.yaml'))
+  recordDrill('2026-01-01T00-00-00', 'control-plane-power', { spanMs: 50_000 })
+
+  const { options } = await runAsJson(join(root, 'c.yaml'))
+
   expect(options[1].downtime.totalMs).toBeGreaterThan(options[0].downtime.totalMs)
   expect((await run(join(root, 'c.yaml'))).out).toContain('prod did not fail over')
 })
 
 it.each([['--repair-time', '4'], ['--failure-interval', '0d'], ['nowhere']])(
   'refuses %s',
-  async (...words) => {
-    expect(await run(...words)).toMatchObject({ status: 2, out: '' })
+  async (...args) => {
+    expect(await run(...args)).toMatchObject({ status: 2, out: '' })
   },
 )

@@ -16,27 +16,30 @@ const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, r
  */
 const simulate = ({ controlPlanes, etcdMachines }: ControlPlaneTopology, years: number) => {
   const random = randomOf(7)
-  const lifeMs = () => -Math.log(1 - random()) * machines.failureIntervalMs
-  const all = Array.from({ length: controlPlanes + etcdMachines }, () => ({
+  const drawUptimeMs = () => -Math.log(1 - random()) * machines.failureIntervalMs
+  const states = Array.from({ length: controlPlanes + etcdMachines }, () => ({
     up: true,
-    changesAt: lifeMs(),
+    changesAt: drawUptimeMs(),
   }))
-  const [planes, members] = [
-    all.slice(0, controlPlanes),
-    etcdMachines ? all.slice(controlPlanes) : all,
+  const [controlPlaneStates, members] = [
+    states.slice(0, controlPlanes),
+    etcdMachines ? states.slice(controlPlanes) : states,
   ]
 
-  const serves = () =>
-    planes.some(({ up }) => up) && members.filter(({ up }) => up).length > members.length / 2
+  const isServing = () =>
+    controlPlaneStates.some(({ up }) => up) &&
+    members.filter(({ up }) => up).length > members.length / 2
 
   let [now, downMs, failovers] = [0, 0, 0]
   while (now < years * yearMs) {
-    const next = all.reduce((first, one) => (one.changesAt < first.changesAt ? one : first))
-    if (!serves()) downMs += next.changesAt - now
+    const next = states.reduce((earliest, state) =>
+      state.changesAt < earliest.changesAt ? state : earliest,
+    )
+    if (!isServing()) downMs += next.changesAt - now
     now = next.changesAt
     next.up = !next.up
-    next.changesAt = now + (next.up ? lifeMs() : machines.repairMs)
-    if (!next.up && serves()) failovers++
+    next.changesAt = now + (next.up ? drawUptimeMs() : machines.repairMs)
+    if (!next.up && isServing()) failovers++
   }
 
   return { downMs: downMs / years, failovers: failovers / years }
@@ -52,30 +55,36 @@ it.each([
 ])(
   'agrees with a simulation of %i control planes and %i etcd machines',
   (controlPlanes, etcdMachines, tolerated) => {
-    const shape = { controlPlanes, etcdMachines }
-    const simulated = simulate(shape, 4000)
-    const model = estimateDowntime(shape, machines, { failureMs: 1, rebootMs: 0 })
+    const topology = { controlPlanes, etcdMachines }
+    const simulated = simulate(topology, 4000)
+
+    const model = estimateDowntime(topology, machines, { failureMs: 1, rebootMs: 0 })
+
     expect(Math.abs(model.repairsMs / simulated.downMs - 1)).toBeLessThan(0.04)
     expect(Math.abs(model.failoversMs - simulated.failovers)).toBeLessThanOrEqual(
       0.01 * simulated.failovers,
     )
-    expect(countToleratedFailures(shape)).toBe(tolerated)
+    expect(countToleratedFailures(topology)).toBe(tolerated)
   },
 )
 
 it('counts a whole reboot only for a machine without a replacement', () => {
-  const rebooted = {
+  const rebootingMachines = {
     failureIntervalMs: 1e6 * yearMs,
     repairMs: hour,
     reboots: 10,
     rebootMs: 60_000,
   }
 
-  const secondsOf = (controlPlanes: number, etcdMachines: number) =>
+  const estimateSeconds = (controlPlanes: number, etcdMachines: number) =>
     Math.round(
-      estimateDowntime({ controlPlanes, etcdMachines }, rebooted, { failureMs: 0, rebootMs: 1000 })
-        .totalMs / 1000,
+      estimateDowntime({ controlPlanes, etcdMachines }, rebootingMachines, {
+        failureMs: 0,
+        rebootMs: 1000,
+      }).totalMs / 1000,
     )
 
-  expect([secondsOf(1, 0), secondsOf(3, 0), secondsOf(1, 3)]).toEqual([600, 30, 630])
+  expect([estimateSeconds(1, 0), estimateSeconds(3, 0), estimateSeconds(1, 3)]).toEqual([
+    600, 30, 630,
+  ])
 })

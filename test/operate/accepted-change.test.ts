@@ -32,7 +32,7 @@ const describeError = (error: unknown): string => {
 /**
  * Starts a change of a cluster that was created from the file `applied`. Returns why it stopped.
  */
-const change = async (applied: Cluster): Promise<string> => {
+const startChange = async (applied: Cluster): Promise<string> => {
   const session = await world.session()
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(applied)))
 
@@ -46,29 +46,35 @@ const change = async (applied: Cluster): Promise<string> => {
 }
 
 /**
- * The codes with which the guards refuse the removal of the node w-9. They come before the work of
- * a command, which saves the file.
+ * The codes with which the guards refuse to remove the node w-9. The guards run before the command
+ * saves the file.
  */
-const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
+const listRemovalRefusals = async (api: ModelCluster): Promise<string[]> => {
   const session = await world.session()
   const machines: MachineSpec[] = [{ name: 'w-9', address: '10.99.0.39', roles: ['worker'] }]
-  const before = { ...cluster, machines: [...cluster.machines, ...machines] }
+  const previousCluster = { ...cluster, machines: [...cluster.machines, ...machines] }
   const fleet = fakeFleet(machines)
   const target = {
     fleet,
     provider: createHostsProvider(fleet),
   } as unknown as PreviousCluster['target']
   Object.assign(session.ctx, api.access, { inService: async () => true })
-  writeFileSync(session.state.cluster, JSON.stringify(changeOf(before)))
+  writeFileSync(session.state.cluster, JSON.stringify(changeOf(previousCluster)))
 
   const plan = await planCluster(session, createHostsProvider(session.fleet), {
-    previous: { machines, before, unfinished: [], target, responds: async () => true },
+    previous: {
+      machines,
+      before: previousCluster,
+      unfinished: [],
+      target,
+      responds: async () => true,
+    },
   })
 
   // The fake machines have no etcd, which blocks other steps.
   const steps = plan.steps.filter(({ id }) => id.startsWith('leave/'))
   return runPlanGuards(
-    baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, before),
+    baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, previousCluster),
     { ...plan, steps },
     {},
   ).map(({ code }) => code)
@@ -76,14 +82,14 @@ const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
 
 describe('an edited cluster file', () => {
   it('is saved before the first step', async () => {
-    expect(await change(cluster)).toContain('accepted')
+    expect(await startChange(cluster)).toContain('accepted')
   })
 
   it('is not saved if the cluster refuses the change', async () => {
     const podSubnet = '10.77.0.0/16'
-    expect(await change({ ...cluster, network: { ...cluster.network, podSubnet } })).not.toContain(
-      'accepted',
-    )
+    expect(
+      await startChange({ ...cluster, network: { ...cluster.network, podSubnet } }),
+    ).not.toContain('accepted')
   })
 
   it('is not saved if the pods of a removed machine cannot move', async () => {
@@ -93,9 +99,9 @@ describe('an edited cluster file', () => {
       addresses: [{ type: 'InternalIP', address: '10.99.0.39' }],
     })
 
-    expect(await refusalsOfRemoval(api)).toEqual([])
+    expect(await listRemovalRefusals(api)).toEqual([])
 
     api.run('standalone', { replicas: 1 }, ['w-9'])
-    expect(await refusalsOfRemoval(api)).toContain(problemCodes['pods-without-controller'])
+    expect(await listRemovalRefusals(api)).toContain(problemCodes['pods-without-controller'])
   })
 })

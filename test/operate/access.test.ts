@@ -9,7 +9,7 @@ import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
 
-it('reports a machine without a connection, and returns the exit status of a command on the machine', async () => {
+it('reports an unreachable machine, and returns the exit status of a command on the machine', async () => {
   const file = join(root, 'cluster.yaml')
   const text = renderInitialClusterFile({
     name: 't-access',
@@ -20,22 +20,22 @@ it('reports a machine without a connection, and returns the exit status of a com
   })
   writeFileSync(file, text.replace('# ssh: {', 'ssh: {'))
 
-  // A program in place of ssh: `exit 255` is how ssh itself reports that it has no connection.
-  const sshExits = (script: string): void =>
+  // ssh reports a failed connection with exit status 255.
+  const stubSsh = (script: string): void =>
     writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
 
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
   const run = (): Promise<number> =>
     ssh(file, 'cp-1', ['true'], { emit: () => {}, signal: new AbortController().signal })
 
-  sshExits('exit 7')
+  stubSsh('exit 7')
   expect(await run()).toBe(7)
 
-  sshExits('echo "ssh: connect to host: No route to host" >&2; exit 255')
+  stubSsh('echo "ssh: connect to host: No route to host" >&2; exit 255')
   await expect(run()).rejects.toMatchObject({ problem: { code: 'Q4012', machine: 'cp-1' } })
 })
 
-it('ends the program that has the terminal when quorate is asked to stop', async () => {
+it('terminates the interactive process when quorate is interrupted', async () => {
   const file = join(root, 'cluster.yaml')
   writeFileSync(
     file,
@@ -67,9 +67,9 @@ it('uses the installed kubectl if this computer has no bundle, and only in a ver
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
   vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
 
-  const quiet = { emit: () => {}, signal: new AbortController().signal }
+  const options = { emit: () => {}, signal: new AbortController().signal }
 
-  const install = (minor: number): void =>
+  const installKubectl = (minor: number): void =>
     writeFileSync(
       join(root, 'kubectl'),
       `#!/bin/sh\necho '{"clientVersion": {"gitVersion": "v1.${minor}.0"}}'\n`,
@@ -77,11 +77,11 @@ it('uses the installed kubectl if this computer has no bundle, and only in a ver
     )
 
   const { minor } = parseVersion(cluster.kubernetesVersion)
-  install(minor - 1)
-  expect(await resolveKubectl(cluster, quiet)).toBe('kubectl')
+  installKubectl(minor - 1)
+  expect(await resolveKubectl(cluster, options)).toBe('kubectl')
 
-  install(minor - 2)
-  await expect(resolveKubectl(cluster, quiet)).rejects.toMatchObject({
+  installKubectl(minor - 2)
+  await expect(resolveKubectl(cluster, options)).rejects.toMatchObject({
     problem: { data: { version: cluster.kubernetesVersion } },
   })
 })

@@ -30,28 +30,27 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-it('copies the credentials for your own etcd, because the applied file names those of another computer', async () => {
-  const own = join(root, 'first')
-  mkdirSync(own)
+it('copies the credentials for an external etcd, because the applied file names those of another computer', async () => {
+  const firstOperatorDir = join(root, 'first')
+  mkdirSync(firstOperatorDir)
 
-  const [caFile, certFile, keyFile] = ['ca', 'cert', 'key'].map((name) => join(own, name)) as [
-    string,
-    string,
-    string,
-  ]
+  const [caFile, certFile, keyFile] = ['ca', 'cert', 'key'].map((name) =>
+    join(firstOperatorDir, name),
+  ) as [string, string, string]
 
-  await writeReadyKeys(join(own, 'pki'))
-  const first = await openPki(join(own, 'pki'))
+  await writeReadyKeys(join(firstOperatorDir, 'pki'))
+  const firstPki = await openPki(join(firstOperatorDir, 'pki'))
 
   // Any certificates and keys.
-  const pem = (name: string): string => readFileSync(caPath(join(own, 'pki'), name), 'utf8')
-  const yours = {
-    [caFile]: pem('ca.crt'),
-    [certFile]: pem('front-proxy-ca.crt'),
-    [keyFile]: pem('front-proxy-ca.key'),
+  const readPem = (name: string): string =>
+    readFileSync(caPath(join(firstOperatorDir, 'pki'), name), 'utf8')
+  const etcdCredentials = {
+    [caFile]: readPem('ca.crt'),
+    [certFile]: readPem('front-proxy-ca.crt'),
+    [keyFile]: readPem('front-proxy-ca.key'),
   }
 
-  for (const [path, text] of Object.entries(yours)) writeFileSync(path, text)
+  for (const [path, text] of Object.entries(etcdCredentials)) writeFileSync(path, text)
   const base = stacked({
     etcd: { external: { endpoints: ['https://10.99.0.200:2379'], caFile, certFile, keyFile } },
   })
@@ -64,7 +63,7 @@ it('copies the credentials for your own etcd, because the applied file names tho
     })),
   }
 
-  const files = await first.filesFor(cluster, named(cluster, 'cp-1'))
+  const files = await firstPki.filesFor(cluster, named(cluster, 'cp-1'))
   const applied = {
     v: 1,
     generation: 4,
@@ -75,11 +74,11 @@ it('copies the credentials for your own etcd, because the applied file names tho
   }
 
   const host = new FakeMachine('cp-1', '10.99.0.21', () => ({
-    stdout: `CA x\nname demo\napplied ${JSON.stringify(applied)}\n`,
+    stdout: `authority x\nname demo\napplied ${JSON.stringify(applied)}\n`,
   }))
   await host.write([
     ...files,
-    { path: sharedLeavesPath, content: await exportLeaves(join(own, 'pki')) },
+    { path: sharedLeavesPath, content: await exportLeaves(join(firstOperatorDir, 'pki')) },
   ])
   rmSync(caFile)
 
@@ -89,19 +88,22 @@ it('copies the credentials for your own etcd, because the applied file names tho
 
   const state = getStateDir('demo', 'hosts')
   const loaded = (await loadClusterFile(adopted.file)).cluster
-  expect(readFileSync(loaded?.etcd.external?.keyFile ?? '', 'utf8')).toBe(yours[keyFile])
+  expect(readFileSync(loaded?.etcd.external?.keyFile ?? '', 'utf8')).toBe(etcdCredentials[keyFile])
   expect((await readApplied(state))?.cluster.etcd).toEqual(loaded?.etcd)
 
   // The second operator changes no file of the machine.
-  const same = await (await openPki(state.pki)).filesFor(loaded as Cluster, named(cluster, 'cp-1'))
-  expect(await host.write(same)).toEqual([])
+  const filesAfterAdoption = await (await openPki(state.pki)).filesFor(
+    loaded as Cluster,
+    named(cluster, 'cp-1'),
+  )
+  expect(await host.write(filesAfterAdoption)).toEqual([])
 })
 
-it('can log in to machines of earlier unfinished changes, but does not count a cluster as in service that never answered', async () => {
+it('can log in to machines of earlier unfinished changes, but does not count a cluster as in service that never responded', async () => {
   const cluster = stacked()
   await writeReadyKeys(join(root, 'pki'))
 
-  const first = await openPki(join(root, 'pki'))
+  const firstPki = await openPki(join(root, 'pki'))
   const earlier = [{ name: 'w-9', address: '10.99.0.99', roles: ['worker'] }]
   const intended = {
     v: 1,
@@ -114,33 +116,34 @@ it('can log in to machines of earlier unfinished changes, but does not count a c
   }
 
   const host = new FakeMachine('cp-1', '10.99.0.21', () => ({
-    stdout: `CA x\nname demo\nintended ${JSON.stringify(intended)}\n`,
+    stdout: `authority x\nname demo\nintended ${JSON.stringify(intended)}\n`,
   }))
-  await host.write(await first.filesFor(cluster, named(cluster, 'cp-1')))
+  await host.write(await firstPki.filesFor(cluster, named(cluster, 'cp-1')))
 
   // No host responds.
   writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
   await adoptFrom(host, { user: 'root' }, { ...startRun(), signal: new AbortController().signal })
+
   expect(existsSync(getStateDir('demo', 'hosts').served)).toBe(false)
   expect((await readIntended(getStateDir('demo', 'hosts')))?.earlier).toMatchObject([
     { name: 'w-9', ssh: { user: 'root' } },
   ])
 })
 
-it('gets the file of an interrupted change, not the cluster of one of its parts', async () => {
+it('writes the goal of an interrupted change to the cluster file, not an intermediate cluster', async () => {
   const goal = stacked()
-  const extra = {
+  const extraMachine = {
     name: 'cp-9',
     address: '10.99.0.99',
     roles: ['control-plane' as const, 'etcd' as const],
   }
 
-  const cluster = { ...goal, machines: [...goal.machines, extra] }
+  const cluster = { ...goal, machines: [...goal.machines, extraMachine] }
   await writeReadyKeys(join(root, 'pki'))
 
-  const first = await openPki(join(root, 'pki'))
+  const firstPki = await openPki(join(root, 'pki'))
   const applied = {
     v: 1,
     generation: 2,
@@ -152,9 +155,9 @@ it('gets the file of an interrupted change, not the cluster of one of its parts'
   }
 
   const host = new FakeMachine('cp-1', '10.99.0.21', () => ({
-    stdout: `CA x\nname demo\napplied ${JSON.stringify(applied)}\n`,
+    stdout: `authority x\nname demo\napplied ${JSON.stringify(applied)}\n`,
   }))
-  await host.write(await first.filesFor(cluster, named(cluster, 'cp-1')))
+  await host.write(await firstPki.filesFor(cluster, named(cluster, 'cp-1')))
 
   const { file } = await adoptFrom(
     host,

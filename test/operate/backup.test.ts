@@ -27,24 +27,30 @@ const applied: ChangeRecord = {
 }
 
 /**
- * All hosts respond with this text, except those whose address contains `silent`. etcd does not
- * run.
+ * All hosts respond with this text, except those whose address contains `unreachable`. etcd does
+ * not run.
  */
-const hostsSay = (text: string, silent = 'nobody'): void => {
-  const silence = `case "$*" in *${silent}*) echo 'ssh: connect to host: No route to host' >&2; exit 255 ;; esac`
-  writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\n${silence}\necho '${text}'\n`, {
-    mode: 0o755,
-  })
+const stubHostOutput = (text: string, unreachable = 'nobody'): void => {
+  const failConnection = `case "$*" in *${unreachable}*) echo 'ssh: connect to host: No route to host' >&2; exit 255 ;; esac`
+  writeFileSync(
+    join(root, 'ssh'),
+    `#!/bin/sh\ncat > /dev/null\n${failConnection}\necho '${text}'\n`,
+    {
+      mode: 0o755,
+    },
+  )
 }
 
-const codeOf = (work: Promise<unknown>): Promise<string> =>
+const captureErrorCode = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error) => (error.errors?.[0] ?? error).problem?.code ?? String(error),
   )
 
 const backUp = (): Promise<string> =>
-  codeOf(createBackup('demo', { emit: () => {}, signal: new AbortController().signal, to: root }))
+  captureErrorCode(
+    createBackup('demo', { emit: () => {}, signal: new AbortController().signal, to: root }),
+  )
 
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
@@ -61,44 +67,49 @@ afterAll(() => {
 })
 
 it('a backup is refused if another operator has changed the cluster, because its file and keys would be outdated', async () => {
-  const ca = `CA ${caDigest((await readCertificate(getStateDir('demo', 'hosts').pki)) ?? '')}`
-  const record = (generation: number): string =>
+  const caLine = `authority ${caDigest((await readCertificate(getStateDir('demo', 'hosts').pki)) ?? '')}`
+  const renderRecord = (generation: number): string =>
     JSON.stringify({ ...applied, generation, at: `2026-01-0${generation}T10:00:00Z` })
 
-  hostsSay(`${ca}\napplied ${record(4)}`)
+  stubHostOutput(`${caLine}\napplied ${renderRecord(4)}`)
   expect(await backUp()).toBe(problemCodes['cluster-changed-elsewhere'])
 
-  hostsSay(`${ca}\napplied ${record(3)}`, controlPlanes(demo)[0]?.address)
+  stubHostOutput(`${caLine}\napplied ${renderRecord(3)}`, controlPlanes(demo)[0]?.address)
   expect(await backUp()).toBe(problemCodes['etcd-snapshot-failed'])
 
-  hostsSay('', '10.99')
+  stubHostOutput('', '10.99')
   expect(await backUp()).toBe(problemCodes['ssh-connection-failed'])
 })
 
 it('a backup has the keys with which some API servers may already encrypt, if a change was not completed', async () => {
-  const [old, later] = ['/etc/kubernetes/old.yaml', '/etc/kubernetes/new.yaml']
+  const [oldPath, newPath] = ['/etc/kubernetes/old.yaml', '/etc/kubernetes/new.yaml']
 
-  const using = (path: string): Cluster => ({
+  const withEncryptionConfig = (path: string): Cluster => ({
     ...demo,
     extraArgs: { apiServer: { 'encryption-provider-config': path } },
   })
 
   const fleet = fakeFleet(demo.machines)
-  const files = (begun?: Cluster) => readFlagFiles(fleet, using(old), begun)
-  expect(await codeOf(files())).toBe(problemCodes['backup-file-missing'])
+  const readFiles = (unfinished?: Cluster) =>
+    readFlagFiles(fleet, withEncryptionConfig(oldPath), unfinished)
+  expect(await captureErrorCode(readFiles())).toBe(problemCodes['backup-file-missing'])
 
   const store = (path: string) =>
     Promise.all(
       controlPlanes(demo).map(({ name }) => fleet.machine(name).write([{ path, content: path }])),
     )
 
-  await store(old)
-  expect(await files(using(later))).toEqual({ 'flags/encryption-provider-config': old })
+  await store(oldPath)
+  expect(await readFiles(withEncryptionConfig(newPath))).toEqual({
+    'flags/encryption-provider-config': oldPath,
+  })
 
-  await store(later)
-  expect(await files(using(later))).toEqual({ 'flags/encryption-provider-config': later })
-  expect(await readFlagFiles(fleet, demo, using(later))).toEqual({
-    'flags/encryption-provider-config': later,
+  await store(newPath)
+  expect(await readFiles(withEncryptionConfig(newPath))).toEqual({
+    'flags/encryption-provider-config': newPath,
+  })
+  expect(await readFlagFiles(fleet, demo, withEncryptionConfig(newPath))).toEqual({
+    'flags/encryption-provider-config': newPath,
   })
 })
 

@@ -21,8 +21,8 @@ export const fails = (id: string, ...machines: string[]): CheckResult => ({
  */
 export const baselineOf = (
   intent: Intent,
-  more: Partial<Baseline> = {},
-  running = more.cluster ?? demo,
+  overrides: Partial<Baseline> = {},
+  running = overrides.cluster ?? demo,
 ): Baseline => ({
   intent,
   cluster: running,
@@ -34,7 +34,7 @@ export const baselineOf = (
   served: true,
   off: [],
   owners: new Map(
-    (more.cluster ?? running).machines.map(({ name }) => [
+    (overrides.cluster ?? running).machines.map(({ name }) => [
       name,
       { caDigest: 'own', name: running.name },
     ]),
@@ -42,7 +42,7 @@ export const baselineOf = (
   connectionErrors: new Map(),
   absent: [],
   checks: [holds('endpoint/answers')],
-  ...more,
+  ...overrides,
 })
 
 export const planWith = (...steps: Partial<PlannedStep>[]): Plan => ({
@@ -65,5 +65,5 @@ export const planWith = (...steps: Partial<PlannedStep>[]): Plan => ({
 /** Each problem as its name, followed by its machine if it has one. */
 export const namesOf = (problems: readonly Problem[]): string[] =>
   problems.map(({ code, machine = '' }) =>
-    `${Object.entries(problemCodes).find(([, known]) => known === code)?.[0]} ${machine}`.trim(),
+    `${Object.entries(problemCodes).find(([, knownCode]) => knownCode === code)?.[0]} ${machine}`.trim(),
   )

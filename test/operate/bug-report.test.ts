@@ -12,7 +12,7 @@ import { filterRecord } from '../../src/operate/bug-report/records.js'
 import { writeApplied } from '../../src/operate/state/applied.js'
 import { getStateDir } from '../../src/operate/state/state.js'
 
-const [inFile, inVariable, inValues, inComment] = [
+const [fileSecret, envSecret, valueSecret, commentSecret] = [
   'correct leader',
   'b@ttery/staple',
   'tr0ub4dor',
@@ -28,7 +28,7 @@ spec:
   endpoint: { address: 10.99.0.21 }
   balancer: node-local
   machines:
-    - { name: m-1, address: 10.99.0.21, roles: [control-plane, etcd, worker] } # the console: ${inComment}
+    - { name: m-1, address: 10.99.0.21, roles: [control-plane, etcd, worker] } # the console: ${commentSecret}
   registries:
     localhost:5000:
       username: ci
@@ -44,15 +44,15 @@ spec:
       - name: shop
         chart: oci://localhost:5000/shop
         version: 1.0.0
-        values: { db: ${inValues} }
+        values: { db: ${valueSecret} }
 `
 
 let dir: string
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-report-'))
-  vi.stubEnv('QUORATE_STATE', join(dir, 'state')).stubEnv('PLANTED', inVariable)
-  writeFileSync(join(dir, 'login'), `${inFile}\n`)
+  vi.stubEnv('QUORATE_STATE', join(dir, 'state')).stubEnv('PLANTED', envSecret)
+  writeFileSync(join(dir, 'login'), `${fileSecret}\n`)
 })
 
 afterEach(() => {
@@ -60,7 +60,7 @@ afterEach(() => {
   rmSync(dir, { recursive: true })
 })
 
-const reportOf = async (clusterFile: string, name?: string) => {
+const createReport = async (clusterFile: string, name?: string) => {
   const [file, path] = [join(dir, 'cluster.yaml'), join(dir, 'report.tar.gz')]
   writeFileSync(file, clusterFile)
 
@@ -73,12 +73,12 @@ const reportOf = async (clusterFile: string, name?: string) => {
 
   const content = String(execFileSync('tar', ['-xOzf', path]))
   for (const secret of [
-    inFile,
-    inVariable,
-    encodeURIComponent(inVariable),
-    btoa(inFile),
-    inValues,
-    inComment,
+    fileSecret,
+    envSecret,
+    encodeURIComponent(envSecret),
+    btoa(fileSecret),
+    valueSecret,
+    commentSecret,
     'c2hvcnQga2V5',
   ]) {
     expect(content).not.toContain(secret)
@@ -89,10 +89,10 @@ const reportOf = async (clusterFile: string, name?: string) => {
 
 it('has the file and the journal of a cluster that does not run, without the planted secrets', async () => {
   const output = [
-    `denied for ${inFile}`,
-    `GET /?q=${encodeURIComponent(inVariable)}`,
-    btoa(inFile),
-    `FATAL ${inValues}`,
+    `denied for ${fileSecret}`,
+    `GET /?q=${encodeURIComponent(envSecret)}`,
+    btoa(fileSecret),
+    `FATAL ${valueSecret}`,
     key,
     'an ordinary note',
   ]
@@ -103,39 +103,41 @@ it('has the file and the journal of a cluster that does not run, without the pla
     `{"cut\n${output.map((text) => `${JSON.stringify({ text })}\n`).join('')}`,
   )
 
-  const { files, missing, content } = await reportOf(text)
+  const { files, missing, content } = await createReport(text)
+
   expect(files, missing.join()).toEqual([
     'versions.json',
     'cluster.yaml',
     'journal.ndjson',
     'missing.txt',
   ])
-  expect(missing.map((what) => what.split(':')[0]).sort()).toEqual([
+  expect(missing.map((entry) => entry.split(':')[0]).sort()).toEqual([
     'the checks',
     'the logs of m-1',
   ])
 
-  for (const kept of [
+  for (const expectedText of [
     '{"text":"an ordinary note"}',
     '{"text":"denied for (hidden)"}',
     'address: 10.99.0.21',
   ]) {
-    expect(content).toContain(kept)
+    expect(content).toContain(expectedText)
   }
 })
 
 it('has only the field names of a file that is not YAML, and the reason', async () => {
-  const { files, missing, content } = await reportOf(text.replace('values: {', 'values: {{['))
+  const { files, missing, content } = await createReport(text.replace('values: {', 'values: {{['))
+
   expect(files).toEqual(['versions.json', 'cluster.yaml', 'missing.txt'])
   expect(missing).toEqual([expect.stringMatching(/^the cluster: /)])
   expect(content).toContain('\n  balancer:\n')
 })
 
 it('has neither patches nor values of flags for a cluster that is given by its name', async () => {
-  const patch = `spec: { containers: [{ name: kube-scheduler, env: [{ name: ID, value: ${inValues} }] }] }`
+  const patch = `spec: { containers: [{ name: kube-scheduler, env: [{ name: ID, value: ${valueSecret} }] }] }`
   writeFileSync(join(dir, 'kube-scheduler.yaml'), patch)
 
-  const patched = `${text}  controlPlane: { patches: [kube-scheduler.yaml], extraArgs: { apiServer: { oidc-client-id: ${inComment} } } }\n`
+  const patched = `${text}  controlPlane: { patches: [kube-scheduler.yaml], extraArgs: { apiServer: { oidc-client-id: ${commentSecret} } } }\n`
   const { cluster } = loadCluster(patched, join(dir, 'cluster.yaml'))
   expect(JSON.stringify(cluster)).toContain(patch)
 
@@ -150,7 +152,8 @@ it('has neither patches nor values of flags for a cluster that is given by its n
     at: '2026-01-02T10:00:00.000Z',
   })
 
-  const { content } = await reportOf('', 'planted')
+  const { content } = await createReport('', 'planted')
+
   expect(content).toContain('address: 10.99.0.21')
   expect(content).toContain('oidc-client-id: (hidden)')
 })
@@ -160,28 +163,28 @@ it('has the trace of --debug, also without a cluster', async () => {
   mkdirSync(join(dir, 'state'))
   writeFileSync(join(dir, 'state/debug.log'), trace)
 
-  const { files, content } = await reportOf('kind: Other')
+  const { files, content } = await createReport('kind: Other')
 
   expect(files).toContain('debug.log')
   expect(content).toContain(trace)
 })
 
 it.each([
-  `timing: ${inValues}`,
-  `${inValues}: 1`,
-  `timing: *${inValues}`,
-  `timing: !${inValues} x`,
-  `dns: &loop { upstreams: [*loop, "a ${inValues}"] }`,
-  `ssh: { pw: ${inValues} }`,
-  `kubelet: { extraArgs: { provider-id: ${inValues} }, config: { staticPodURLHeader: { X-Id: [${inValues}] } } }`,
-  `kubelet: { extraArgs: { provider-id: a,${inValues} } }`,
-  `kubelet: { extraArgs: [--id=${inValues}] }`,
-  `controlPlane: { patches: [{ env: [{ name: A, value: ${inValues} }] }] }`,
-  `etcd: { external: { endpoints: ["https://u:${inValues}@localhost", "https://${inValues}/x@localhost", "u:${inValues}@localhost"] } }`,
-  `backup: { folder: "s3://bucket/${inValues}?sig=${inValues}" }`,
-  `x: "\n${inValues}: y`,
+  `timing: ${valueSecret}`,
+  `${valueSecret}: 1`,
+  `timing: *${valueSecret}`,
+  `timing: !${valueSecret} x`,
+  `dns: &loop { upstreams: [*loop, "a ${valueSecret}"] }`,
+  `ssh: { pw: ${valueSecret} }`,
+  `kubelet: { extraArgs: { provider-id: ${valueSecret} }, config: { staticPodURLHeader: { X-Id: [${valueSecret}] } } }`,
+  `kubelet: { extraArgs: { provider-id: a,${valueSecret} } }`,
+  `kubelet: { extraArgs: [--id=${valueSecret}] }`,
+  `controlPlane: { patches: [{ env: [{ name: A, value: ${valueSecret} }] }] }`,
+  `etcd: { external: { endpoints: ["https://u:${valueSecret}@localhost", "https://${valueSecret}/x@localhost", "u:${valueSecret}@localhost"] } }`,
+  `backup: { folder: "s3://bucket/${valueSecret}?sig=${valueSecret}" }`,
+  `x: "\n${valueSecret}: y`,
 ])('hides the secret in %j, and in the error about it', async (field) => {
-  const { files } = await reportOf(`${text}  ${field}\n`)
+  const { files } = await createReport(`${text}  ${field}\n`)
   expect(files).toContain('cluster.yaml')
 })
 
@@ -220,9 +223,9 @@ it('keeps the step, code and cause of a failure, and hides fields that it does n
 
 it('keeps the facts of a host, and filters every other section', () => {
   const facts = '=== uname -srm\nLinux 6.1.0-18-amd64 x86_64\n=== journalctl --unit quorate-*\n'
-  const output = `${facts}failed for ${inValues}\n=== cat ${inValues}\n${inValues}\n`
+  const output = `${facts}failed for ${valueSecret}\n=== cat ${valueSecret}\n${valueSecret}\n`
   const filtered = filterMachineLogs(output, new Set())
 
   expect(filtered).toContain(`${facts}failed for (hidden)\n`)
-  expect(filtered).not.toContain(inValues)
+  expect(filtered).not.toContain(valueSecret)
 })

@@ -39,7 +39,7 @@ const recordLab = (timing: string) => {
   writeFileSync(cluster, JSON.stringify({ ...record, cluster: { ...record.cluster, timing } }))
 }
 
-it('gives a new lab on a slow computer the profile standard, and says so', async () => {
+it('gives a new lab on a slow computer the standard timing profile, with a warning', async () => {
   expect(await fit(1)).toEqual({ timing: 'fast', warnings: [] })
   expect(await fit(0.35)).toEqual({
     timing: 'standard',
@@ -58,7 +58,7 @@ it('keeps the profile of an existing lab in all commands, whatever the next meas
   expect(await fit(0.1)).toEqual({ timing: 'fast', warnings: [] })
 })
 
-it('measures this computer, and knows the quota of a container', () => {
+it('measures the CPU power, and parses the CPU quota of a container', () => {
   expect(measureCpuPower()).toBeGreaterThan(0)
   expect(['50000 100000', 'max 100000', '-1 100000', ' '].map(parseCpuQuota)).toEqual([
     0.5,

@@ -22,34 +22,34 @@ newStateForEachTest()
  */
 const directory = resolve(import.meta.dirname, '../fixtures/records')
 
-const old = readdirSync(directory).map(
+const oldRecords = readdirSync(directory).map(
   (name) => [name, readFileSync(join(directory, name), 'utf8')] as const,
 )
 
 const state = () => getStateDir('prod', 'hosts')
 
-const keep = (text: string): void => {
+const writeRecord = (text: string): void => {
   mkdirSync(state().dir, { recursive: true })
   writeFileSync(state().cluster, text)
 }
 
-const codeOf = (work: Promise<unknown>): Promise<unknown> =>
+const captureErrorCode = (work: Promise<unknown>): Promise<unknown> =>
   work.then(
     () => 'none',
     (error: ProblemError) => error.problem?.code ?? error,
   )
 
-it.each(old)(
+it.each(oldRecords)(
   'the record %s of an earlier version works, and applying the same file is no change',
   async (_, text) => {
-    keep(text)
+    writeRecord(text)
     const applied = (await readApplied(state())) as ChangeRecord
     expect(applied).toMatchObject(JSON.parse(text))
 
     await openPki(state().pki)
     const { cluster } = applied
     await recordIntended({
-      cluster: reversed(cluster),
+      cluster: withReversedFields(cluster),
       fleet: fakeFleet(cluster.machines),
       state: state(),
     })
@@ -59,7 +59,7 @@ it.each(old)(
 )
 
 /** The same cluster with its fields in another order, as a later version may write them. */
-const reversed = (cluster: Cluster): Cluster =>
+const withReversedFields = (cluster: Cluster): Cluster =>
   Object.fromEntries(Object.entries(cluster).reverse()) as unknown as Cluster
 
 it('reads all fields of a record that this version writes', () => {
@@ -79,9 +79,9 @@ it('reads all fields of a record that this version writes', () => {
 })
 
 describe('a record that this version cannot read', () => {
-  const record = JSON.parse(old[0]?.[1] ?? '') as ChangeRecord
+  const record = JSON.parse(oldRecords[0]?.[1] ?? '') as ChangeRecord
   const { cluster } = record
-  const newer = {
+  const newerRecords = {
     'an unknown field': {
       ...record,
       cluster: { ...cluster, network: { ...cluster.network, ipv6: true } },
@@ -90,14 +90,15 @@ describe('a record that this version cannot read', () => {
     'another version of the format': { ...record, v: 2 },
   }
 
-  it.each(Object.entries(newer))(
+  it.each(Object.entries(newerRecords))(
     'stops all commands, and says to update quorate: %s',
     async (_, change) => {
       const text = JSON.stringify(change)
-      keep(text)
-      expect(await codeOf(findTarget('prod', () => {}))).toBe('Q4053')
+      writeRecord(text)
+
+      expect(await captureErrorCode(findTarget('prod', () => {}))).toBe('Q4053')
       expect(
-        await codeOf(
+        await captureErrorCode(
           recordIntended({ cluster, fleet: fakeFleet(cluster.machines), state: state() }),
         ),
       ).toBe('Q4053')
@@ -111,8 +112,8 @@ describe('a record that this version cannot read', () => {
     },
   )
 
-  it('is not taken for a new cluster if it is damaged', async () => {
-    keep('{"v": 1, "gene')
-    expect(await codeOf(findTarget('prod', () => {}))).toBe('Q4054')
+  it('is not mistaken for a new cluster if it is damaged', async () => {
+    writeRecord('{"v": 1, "gene')
+    expect(await captureErrorCode(findTarget('prod', () => {}))).toBe('Q4054')
   })
 })

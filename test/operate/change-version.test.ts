@@ -55,22 +55,26 @@ const { cluster = defaultCluster() } = loadCluster(text, 'new.yaml')
 const options = { emit: () => {}, signal: new AbortController().signal }
 
 /** A change from one version to another in a cluster with a failed check. */
-const unhealthy = (from: string, to: string, more: Partial<Baseline> = {}): Baseline =>
+const buildUnhealthyBaseline = (
+  from: string,
+  to: string,
+  overrides: Partial<Baseline> = {},
+): Baseline =>
   baselineOf(
     { kind: 'apply', version: 'any' },
     {
       cluster: { ...cluster, kubernetesVersion: to },
       checks: [fails('nodes/ready', 'w-1')],
-      ...more,
+      ...overrides,
     },
     { ...cluster, kubernetesVersion: from },
   )
 
-const refused = (baseline: Baseline): string[] =>
+const listRefusals = (baseline: Baseline): string[] =>
   namesOf([...runIdentityGuards(baseline), ...runPlanGuards(baseline, planWith(), {})])
 
-it('a return to the previous version only requires an API server, because it is often a repair', async () => {
-  const baseline = unhealthy(next, old)
+it('a rollback to the previous version only requires an API server, because it is often a repair', async () => {
+  const baseline = buildUnhealthyBaseline(next, old)
 
   const validate = (ready: boolean) =>
     validateVersionChange({
@@ -78,13 +82,13 @@ it('a return to the previous version only requires an API server, because it is 
       session: async () => ({ ctx: { api: async () => (ready ? {} : undefined) } }),
     } as unknown as ChangeContext)
 
-  expect([refused(baseline), await validate(true)]).toEqual([[], []])
+  expect([listRefusals(baseline), await validate(true)]).toEqual([[], []])
   await expect(validate(false)).rejects.toThrow('Q4')
 })
 
 it('an upgrade does not leave a kubelet more than three minor versions behind', async () => {
   const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd', kubeletVersion: 'v1.30.2' }
-  const before = {
+  const running = {
     ...cluster,
     kubernetesVersion: 'v1.33.4',
     machines: cluster.machines.map((machine) => ({ ...machine, keep })),
@@ -95,7 +99,7 @@ it('an upgrade does not leave a kubelet more than three minor versions behind', 
       baseline: baselineOf(
         { kind: 'apply', version: 'any' },
         { cluster: { ...cluster, kubernetesVersion }, checks: [] },
-        before,
+        running,
       ),
       session: async () => ({ ctx: {} }),
     })
@@ -104,14 +108,16 @@ it('an upgrade does not leave a kubelet more than three minor versions behind', 
   expect(await validate('v1.33.5')).toEqual([])
 })
 
-const previewOf = (change) =>
+const preview = (change) =>
   dryRunOf(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
 
 describe('a file with a newer version', () => {
   it('is not applied unless all checks pass', () => {
-    expect(refused(unhealthy(old, old))).toEqual([])
-    expect(refused(unhealthy(old, next))).toEqual(['cluster-unhealthy'])
-    expect(refused(unhealthy(old, next, { checks: [] }))).toEqual(['cluster-unhealthy'])
+    expect(listRefusals(buildUnhealthyBaseline(old, old))).toEqual([])
+    expect(listRefusals(buildUnhealthyBaseline(old, next))).toEqual(['cluster-unhealthy'])
+    expect(listRefusals(buildUnhealthyBaseline(old, next, { checks: [] }))).toEqual([
+      'cluster-unhealthy',
+    ])
   })
 
   it('is applied without them after an interruption, because the machines run both versions', () => {
@@ -121,8 +127,8 @@ describe('a file with a newer version', () => {
       { generation: 2, versionChange },
     )
 
-    expect(refused(unhealthy(old, next, { intended }))).toEqual([])
-    expect(refused(unhealthy(old, old, { intended }))).toEqual([])
+    expect(listRefusals(buildUnhealthyBaseline(old, next, { intended }))).toEqual([])
+    expect(listRefusals(buildUnhealthyBaseline(old, old, { intended }))).toEqual([])
   })
 })
 
@@ -130,7 +136,7 @@ it('new workers wait for the API servers in an upgrade, also in one that was int
   const { state } = createTarget(cluster, 'hosts')
   mkdirSync(state.dir, { recursive: true })
 
-  const changeTo = async (kubernetesVersion: string) => {
+  const observeVersionChange = async (kubernetesVersion: string) => {
     const session = {
       cluster: { ...cluster, kubernetesVersion },
       state,
@@ -141,16 +147,22 @@ it('new workers wait for the API servers in an upgrade, also in one that was int
   }
 
   await writeApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
-  expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', undefined])
+  expect([await observeVersionChange(next), await observeVersionChange(old)]).toEqual([
+    'upgrade',
+    undefined,
+  ])
 
   const versionChange = { from: old, to: next, ended: false }
   await writeIntended(state, changeOf(cluster, { generation: 2, versionChange }))
-  expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', 'downgrade'])
+  expect([await observeVersionChange(next), await observeVersionChange(old)]).toEqual([
+    'upgrade',
+    'downgrade',
+  ])
 })
 
 describe('a new file for an older cluster', () => {
-  const existing = async (place: 'lab' | 'hosts'): Promise<string> => {
-    const state = getStateDir(cluster.name, place)
+  const recordOldCluster = async (providerName: 'lab' | 'hosts'): Promise<string> => {
+    const state = getStateDir(cluster.name, providerName)
     mkdirSync(state.dir, { recursive: true })
     await writeApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
 
@@ -159,10 +171,10 @@ describe('a new file for an older cluster', () => {
     return file
   }
 
-  it('upgrades the cluster with no command that has another purpose', async () => {
-    const file = await existing('lab')
-    const all = { ...startRun(), ...options, source: 'auto' } as const
-    const remains = {
+  it('is refused by commands that would upgrade the cluster as a side effect', async () => {
+    const file = await recordOldCluster('lab')
+    const commandOptions = { ...startRun(), ...options, source: 'auto' } as const
+    const survivingData = {
       cluster: cluster.name,
       members: 3,
       copies: [],
@@ -174,16 +186,18 @@ describe('a new file for an older cluster', () => {
 
     const commands = {
       'machine add': async () =>
-        applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), all),
-      'machine remove': async () => applyMachineChange(await prepareRemove(file, ['w-2']), all),
-      'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), all),
+        applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), commandOptions),
+      'machine remove': async () =>
+        applyMachineChange(await prepareRemove(file, ['w-2']), commandOptions),
+      'machine replace': async () =>
+        applyMachineChange(await prepareReplace(file, 'w-1'), commandOptions),
       'machine replace --address': async () =>
-        applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), all),
-      recover: () => recover(file, remains, cluster.name, all),
+        applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), commandOptions),
+      recover: () => recover(file, survivingData, cluster.name, commandOptions),
     }
 
-    for (const [verb, command] of Object.entries(commands)) {
-      await expect(command(), verb).rejects.toMatchObject({
+    for (const [commandName, command] of Object.entries(commands)) {
+      await expect(command(), commandName).rejects.toMatchObject({
         problem: { code: 'Q4158', data: { from: old, to: next, file } },
       })
     }
@@ -191,25 +205,25 @@ describe('a new file for an older cluster', () => {
 
     writeFileSync(file, text.replace(next, old))
     expect(
-      (await previewOf(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals,
+      (await preview(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals,
     ).toEqual([])
   })
 
   it('does not stop these commands while an interrupted upgrade continues', async () => {
-    const file = await existing('lab')
+    const file = await recordOldCluster('lab')
     const versionChange = { from: old, to: next, ended: false }
     await writeIntended(
       getStateDir(cluster.name, 'lab'),
       changeOf(cluster, { generation: 2, versionChange }),
     )
 
-    const planned = await previewOf(await prepareReplace(file, 'w-1'))
+    const planned = await preview(await prepareReplace(file, 'w-1'))
     expect(planned).toMatchObject({ version: { from: old, to: next }, refusals: [] })
   })
 
-  it('is no reason to return to the older version if another operator has upgraded the cluster', async () => {
+  it('does not cause a rollback to the older version if another operator has upgraded the cluster', async () => {
     const owner = await recordServing(cluster)
-    const file = await existing('hosts')
+    const file = await recordOldCluster('hosts')
     const applied = JSON.stringify(changeOf(cluster, { generation: 2, at: '2026-12-25T10:00:00Z' }))
     fakeHosts(ownedBy(`${owner}applied ${applied}\n`))
 
@@ -219,29 +233,33 @@ describe('a new file for an older cluster', () => {
   })
 
   it('is an upgrade for apply, which the plan shows first', async () => {
-    const file = await existing('lab')
+    const file = await recordOldCluster('lab')
     const { plan: planned } = await plan(file, options)
     expect(planned.version).toEqual({ from: old, to: next })
 
     const style = { glyphs: selectGlyphs({}), palette: createPalette(false), columns: 80 }
-    for (const first of [
+    for (const firstLine of [
       renderPlan(planned, style)[0],
       renderPlanTable(planned, style).split('\n')[0],
     ]) {
-      expect(first).toContain(`${old} becomes ${next}`)
+      expect(firstLine).toContain(`${old} becomes ${next}`)
     }
   })
 })
 
-it('a return to an older version adds no control plane, unless an unfinished change has begun with it', async () => {
-  const added = { name: 'cp-4', address: '10.99.0.24', roles: ['control-plane', 'etcd'] as Role[] }
-  const larger: Cluster = {
+it('a rollback to an older version adds no control plane, unless an unfinished change has begun with it', async () => {
+  const newMachine = {
+    name: 'cp-4',
+    address: '10.99.0.24',
+    roles: ['control-plane', 'etcd'] as Role[],
+  }
+  const largerCluster: Cluster = {
     ...cluster,
     kubernetesVersion: old,
-    machines: [...cluster.machines, added],
+    machines: [...cluster.machines, newMachine],
   }
 
-  const world = fakeWorld(larger)
+  const world = fakeWorld(largerCluster)
   try {
     const session = await world.session()
     mkdirSync(session.state.dir, { recursive: true })
@@ -252,7 +270,7 @@ it('a return to an older version adds no control plane, unless an unfinished cha
 
     await writeIntended(
       session.state,
-      changeOf({ ...larger, kubernetesVersion: next }, { generation: 2 }),
+      changeOf({ ...largerCluster, kubernetesVersion: next }, { generation: 2 }),
     )
 
     expect((await planCluster(session, createHostsProvider(session.fleet))).cluster).toBe(

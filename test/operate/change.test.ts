@@ -13,7 +13,7 @@ it('every change begins with run.started and ends with run.finished, also in the
   const run = startRun((event) => events.push(event))
   const prod = {
     cluster: { name: 'prod', machines: [{ name: 'cp-1' }] },
-    state: { place: 'hosts' as const },
+    state: { providerName: 'hosts' as const },
   }
 
   const work = async (): Promise<number> => {
@@ -26,6 +26,7 @@ it('every change begins with run.started and ends with run.finished, also in the
   await expect(
     withLocalLocks('heal', [prod], run, fail, () => ({ ok: true, changed: 0 })),
   ).rejects.toThrow('stops')
+
   expect(events).toMatchObject([
     {
       seq: 0,
@@ -41,6 +42,6 @@ it('every change begins with run.started and ends with run.finished, also in the
     { seq: 4, type: 'run.finished', verb: 'heal', ok: false },
   ])
 
-  const written = readFileSync(getJournalPath('prod', 'hosts'), 'utf8').trim().split('\n')
-  expect(written.map((line) => (JSON.parse(line) as Event).type)).toContain('run.started')
+  const journalLines = readFileSync(getJournalPath('prod', 'hosts'), 'utf8').trim().split('\n')
+  expect(journalLines.map((line) => (JSON.parse(line) as Event).type)).toContain('run.started')
 })

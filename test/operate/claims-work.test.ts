@@ -37,7 +37,7 @@ beforeEach(async () => {
     fleet: world.fleet,
     connections: openConnections({ cluster, fleet: world.fleet, ...tls }),
     credentials: { api: world.admin, etcd: world.admin },
-    ctx: { emit: (one: EventBody) => events.push(one), inService: async () => true },
+    ctx: { emit: (event: EventBody) => events.push(event), inService: async () => true },
   } as unknown as Session
 })
 
@@ -47,10 +47,10 @@ afterEach(() => {
 })
 
 /**
- * What the path excuses before the file is applied. Emits its warnings. No request times out,
- * because that would be excused, too.
+ * Returns the failures that a change tolerates because they exist before it, and emits their
+ * warnings. No request times out, because a timeout would be tolerated, too.
  */
-const begin = async (): Promise<ToleratedFailures> => {
+const beginChange = async (): Promise<ToleratedFailures> => {
   const checks = await checkCluster({
     ...(await getObserveOptions(session)),
     withAdvice: false,
@@ -58,39 +58,39 @@ const begin = async (): Promise<ToleratedFailures> => {
   })
 
   const baseline = { ...baselineOf({ kind: 'apply' }, { cluster }), checks }
-  const excused = findToleratedFailures(baseline)
+  const tolerated = findToleratedFailures(baseline)
   warnOfBaseline(
-    { baseline, options: { emit: session.ctx.emit, excused } } as ChangeContext,
+    { baseline, options: { emit: session.ctx.emit, excused: tolerated } } as ChangeContext,
     planWith(),
   )
-  return excused
+  return tolerated
 }
 
-const finish = async (excused: ToleratedFailures): Promise<CheckResult[]> => {
+const runFinalChecks = async (tolerated: ToleratedFailures): Promise<CheckResult[]> => {
   let results: CheckResult[] = []
 
-  const onResults = (now: CheckResult[]): void => {
-    results = now
+  const onResults = (latestResults: CheckResult[]): void => {
+    results = latestResults
   }
 
-  await createChecksWork({ ...session, excused }, { changed: () => true, onResults }).run(
-    session.ctx,
-    '',
-  )
+  await createChecksWork(
+    { ...session, excused: tolerated },
+    { changed: () => true, onResults },
+  ).run(session.ctx, '')
   return results
 }
 
-it("warns before a change about a member of the user's own etcd that is down, and does not wait for it", async () => {
+it('warns before a change about a member of an external etcd that is down, and does not wait for it', async () => {
   world.observed.etcd = world.observed.etcd.filter(({ machine }) => machine !== 'cp-3')
-  const excused = await begin()
+  const tolerated = await beginChange()
   expect(events).toMatchObject([
     { type: 'warned', problem: { severity: 'warning', data: { name: '10.99.0.23:2379' } } },
   ])
 
-  const results = await finish(excused)
-  const failed = results.filter((result) => result.verdict !== 'True').map((result) => result.id)
-  expect(failed).toContain('etcd/members')
-  expect(failed.filter((id) => !id.startsWith('etcd/'))).toEqual([])
+  const results = await runFinalChecks(tolerated)
+  const failedIds = results.filter((result) => result.verdict !== 'True').map((result) => result.id)
+  expect(failedIds).toContain('etcd/members')
+  expect(failedIds.filter((id) => !id.startsWith('etcd/'))).toEqual([])
 })
 
 it('waits for what the change can repair', async () => {
@@ -103,11 +103,12 @@ it('waits for what the change can repair', async () => {
   expect(baseline.checks.find(({ id }) => id === 'control-plane/ready')?.verdict).toBe('False')
   expect(Object.keys(findToleratedFailures(baseline).claims)).not.toContain('control-plane/ready')
 
-  const dials = (): number => world.asked.filter((one) => one === 'dial 10.99.0.23').length
-  const before = dials()
-  const finished = finish(noToleratedFailures)
-  await expect.poll(dials).toBeGreaterThan(before + 10)
+  const countDials = (): number =>
+    world.asked.filter((request) => request === 'dial 10.99.0.23').length
+  const dialsBefore = countDials()
+  const finalChecks = runFinalChecks(noToleratedFailures)
+  await expect.poll(countDials).toBeGreaterThan(dialsBefore + 10)
 
   world.down.clear()
-  expect((await finished).every((one) => one.verdict === 'True')).toBe(true)
+  expect((await finalChecks).every((result) => result.verdict === 'True')).toBe(true)
 })

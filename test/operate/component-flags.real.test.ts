@@ -13,32 +13,32 @@ import { etcdBinary, freePort } from '../client/support/etcd-cluster.js'
 import { endChild } from '../end-child.js'
 import { fast, named, stacked } from '../render/clusters.js'
 
-const programs = { etcd: etcdBinary(), 'kube-apiserver': apiServerBinary() }
+const binaries = { etcd: etcdBinary(), 'kube-apiserver': apiServerBinary() }
 
-describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the user', () => {
-  const rejected = async (apiServer, extraArgs) => {
-    const run = (program: string, args) =>
-      runProcess([programs[program], ...args], { allowFailure: true })
+describe.skipIf(!binaries.etcd || !binaries['kube-apiserver'])('user-supplied flags', () => {
+  const listRejectedFlags = async (apiServer, extraArgs) => {
+    const run = (binary: string, args) =>
+      runProcess([binaries[binary], ...args], { allowFailure: true })
 
     return (
       await validateComponentFlags(stacked({ extraArgs: { apiServer }, etcd: { extraArgs } }), run)
     ).map(({ path }) => path.at(-1))
   }
 
-  it('are accepted if their programs know them', async () =>
-    expect(await rejected({ 'event-ttl': '2h' }, { 'quota-backend-bytes': '8589934592' })).toEqual(
-      [],
-    ))
-
-  it('are each named if their programs reject the name, the value or a feature gate', async () =>
+  it('are accepted if their components know them', async () =>
     expect(
-      await rejected(
+      await listRejectedFlags({ 'event-ttl': '2h' }, { 'quota-backend-bytes': '8589934592' }),
+    ).toEqual([]))
+
+  it('are each reported if their components reject the name, the value or a feature gate', async () =>
+    expect(
+      await listRejectedFlags(
         { v: '2', 'event-tll': '2h', 'event-ttl': '2x', 'feature-gates': 'None=true' },
         { quota: '1', 'pre-vote': 'maybe' },
       ),
     ).toEqual(['event-tll', 'event-ttl', 'feature-gates', 'quota', 'pre-vote']))
 
-  it('mean the same in the configuration file of etcd', async () => {
+  it('mean the same in the etcd configuration file', async () => {
     const extraArgs = {
       'quota-backend-bytes': '8589934592',
       'corrupt-check-time': '1h30m',
@@ -54,9 +54,11 @@ describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the use
       `http://127.0.0.1:${await freePort()}`,
       `http://127.0.0.1:${await freePort()}`,
     ]
-    const rendered = Object.entries(parse(renderEtcdConfig(cluster, named(cluster, 'cp-1'), fast)))
+    const renderedSettings = Object.entries(
+      parse(renderEtcdConfig(cluster, named(cluster, 'cp-1'), fast)),
+    )
 
-    const local = {
+    const localSettings = {
       name: 'a',
       'data-dir': dir,
       'initial-cluster': `a=${peer}`,
@@ -65,23 +67,23 @@ describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the use
     }
 
     const config = {
-      ...Object.fromEntries(rendered.filter(([name]) => name in extraArgs)),
-      ...local,
+      ...Object.fromEntries(renderedSettings.filter(([name]) => name in extraArgs)),
+      ...localSettings,
       'listen-peer-urls': peer,
       'initial-advertise-peer-urls': peer,
     }
 
     writeFileSync(join(dir, 'etcd.yaml'), stringify(config))
-    const etcd = spawn(programs.etcd, [`--config-file=${dir}/etcd.yaml`], {
+    const etcd = spawn(binaries.etcd, [`--config-file=${dir}/etcd.yaml`], {
       stdio: ['ignore', 'ignore', 'pipe'],
     })
 
     try {
-      let last = ''
-      for await (last of createInterface(etcd.stderr)) {
-        if (last.includes('starting an etcd server')) break
+      let lastLine = ''
+      for await (lastLine of createInterface(etcd.stderr)) {
+        if (lastLine.includes('starting an etcd server')) break
       }
-      expect(JSON.parse(last)).toMatchObject({
+      expect(JSON.parse(lastLine)).toMatchObject({
         'quota-backend-bytes': 8589934592,
         'corrupt-check-time-interval': '1h30m0s',
         'auto-compaction-retention': '8h0m0s',

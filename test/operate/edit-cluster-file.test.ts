@@ -33,12 +33,13 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
-const edit = () => editClusterFile(file, (before) => `# by quorate\n${before}`)
+const edit = () => editClusterFile(file, (original) => `# by quorate\n${original}`)
 
 it('a command does not overwrite what somebody wrote into the cluster file meanwhile', async () => {
   const { save } = await edit()
   const edited = `${text}# agreed with the network team\n`
   writeFileSync(file, edited)
+
   await expect(save()).rejects.toMatchObject({ problem: { code: 'Q4908' } })
   expect(readFileSync(file, 'utf8')).toBe(edited)
 })
@@ -53,7 +54,7 @@ it('a change with several parts saves the cluster file once, so later edits stay
   expect(readFileSync(file, 'utf8')).toBe(text)
 })
 
-it('a cluster file stays behind its symbolic link, with its mode and the owner who ran sudo', async () => {
+it('a cluster file keeps its symbolic link, its mode and, under sudo, its owner', async () => {
   const link = join(root, 'cluster.yaml')
   symlinkSync('prod.yaml', link)
 
@@ -61,8 +62,9 @@ it('a cluster file stays behind its symbolic link, with its mode and the owner w
   if (isRoot) chownSync(file, 1234, 1234)
   chmodSync(file, 0o664)
 
-  const { save } = await editClusterFile(link, (before) => `# by quorate\n${before}`)
+  const { save } = await editClusterFile(link, (original) => `# by quorate\n${original}`)
   await save()
+
   expect(lstatSync(link).isSymbolicLink()).toBe(true)
   expect(readFileSync(file, 'utf8')).toBe(`# by quorate\n${text}`)
   expect(statSync(file).mode & 0o777).toBe(0o664)

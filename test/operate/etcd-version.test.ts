@@ -10,8 +10,11 @@ it.each([
   [['3.5.36'], '3.7', '3.6'],
   [['3.7.4', '3.7.4'], '3.6', '3.7'],
   [['3.7'], '3.6', '3.7'],
-])('members with %j and the version %s in the file need %s first', (versions, to, needed) => {
-  expect(findEtcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(
-    needed ? [needed] : [],
-  )
-})
+])(
+  'members with %j and the version %s in the file need %s first',
+  (versions, to, requiredVersion) => {
+    expect(findEtcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(
+      requiredVersion ? [requiredVersion] : [],
+    )
+  },
+)

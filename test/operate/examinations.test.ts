@@ -5,7 +5,7 @@ import {
 } from '../../src/operate/reconcile/validation/validations.js'
 import { stacked } from '../render/clusters.js'
 
-it('runs only the examinations that a command selects', async () => {
+it('runs only the validations that a command selects', async () => {
   const running = stacked()
   const cluster = stacked({
     registries: { 'registry.example': { username: 'a', password: { file: '/absent/password' } } },
@@ -14,12 +14,12 @@ it('runs only the examinations that a command selects', async () => {
     target: { cluster, fleet: { isLab: false } },
     baseline: { files: [{ ...running, registries: cluster.registries }] },
   }
-  const lost = ['cp-1']
+  const lostMachines = ['cp-1']
 
   expect(allValidations).toContain('pullPasswords')
-  expect(await runValidations(['hostedFiles', 'pullPasswords'], context, lost)).toMatchObject([
-    { data: { source: '/absent/password' } },
-  ])
+  expect(
+    await runValidations(['hostedFiles', 'pullPasswords'], context, lostMachines),
+  ).toMatchObject([{ data: { source: '/absent/password' } }])
   expect(await runValidations(['pullPasswords'], context)).toEqual([])
-  expect(await runValidations(['hostedFiles'], context, lost)).toEqual([])
+  expect(await runValidations(['hostedFiles'], context, lostMachines)).toEqual([])
 })

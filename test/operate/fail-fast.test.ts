@@ -17,26 +17,26 @@ const connectionErrors = new Map([
   ['cp-2', problemError('ssh-login-refused', login)],
 ])
 
-it('asks every machine again, except one that was silent or off', async () => {
+it('queries every machine again, unless it was unreachable or powered off', async () => {
   const baseline = baselineOf({ kind: 'apply' }, { connectionErrors, off: ['w-1'] })
 
   const query = (name, address = demo.machines.find((machine) => machine.name === name).address) =>
     createFailFastFleet({ machine: () => new FakeMachine(name, address) }, baseline)
       .machine(name)
       .sh('true')
-      .then(() => 'asked', isUnreachableError)
+      .then(() => 'queried', isUnreachableError)
 
   expect(await Promise.all([query('cp-1'), query('cp-2'), query('cp-3'), query('w-1')])).toEqual([
-    'asked',
-    'asked',
+    'queried',
+    'queried',
     true,
     true,
   ])
   // The running cluster has another host with this name.
-  expect(await query('cp-3', '10.99.0.99')).toBe('asked')
+  expect(await query('cp-3', '10.99.0.99')).toBe('queried')
 })
 
-it('the baseline sends no command to a silent machine, but sees that its etcd member serves', async ({
+it('the baseline sends no command to an unreachable machine, but sees that its etcd member serves', async ({
   onTestFinished,
 }) => {
   const world = await World.start(demo)
@@ -52,10 +52,10 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
     world.stop()
   })
 
-  const silent = new FakeMachine('cp-3', login.address)
+  const unreachableMachine = new FakeMachine('cp-3', login.address)
   const fleet = {
     ...world.fleet,
-    machine: (name) => (name === 'cp-3' ? silent : world.fleet.machine(name)),
+    machine: (name) => (name === 'cp-3' ? unreachableMachine : world.fleet.machine(name)),
   }
 
   const session = {
@@ -80,42 +80,44 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
 
   // The baseline has real deadlines, which a busy computer can miss.
   await expect.poll(observe, { timeout: 100_000 }).toEqual(['True', ['cp-3']])
-  expect(silent.scripts).toEqual([])
+  expect(unreachableMachine.scripts).toEqual([])
 })
 
 it('a plan reports the failures of the baseline without checking again', async () => {
-  const before = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
-  const seen = await createChecksWork(
+  const baselineChecks = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
+  const status = await createChecksWork(
     { connections: {} },
-    { changed: () => false, onResults: () => {}, before },
+    { changed: () => false, onResults: () => {}, before: baselineChecks },
   ).observe()
 
-  expect(seen).toEqual({
+  expect(status).toEqual({
     state: 'todo',
     reason: expect.stringContaining('1 of 2 checks fail: nodes/ready'),
   })
 })
 
-it('the checks of the baseline stand for a cluster only if it runs whole, and all of them have passed', () => {
-  const passed = {
+it('the baseline checks count as passed only if all passed, on the same cluster, with no machine absent', () => {
+  const healthyBaseline = {
     ...baselineOf({ kind: 'apply' }),
     files: [demo],
     absent: [],
     checks: [holds('nodes/ready')],
   }
 
-  expect(hasPassedAllChecks(passed, structuredClone(demo))).toBe(true)
-  expect(hasPassedAllChecks(passed, { ...demo, machines: demo.machines.slice(1) })).toBe(false)
+  expect(hasPassedAllChecks(healthyBaseline, structuredClone(demo))).toBe(true)
+  expect(hasPassedAllChecks(healthyBaseline, { ...demo, machines: demo.machines.slice(1) })).toBe(
+    false,
+  )
 
-  for (const other of [
+  for (const overrides of [
     { checks: [] },
     { checks: [fails('nodes/ready', 'w-1')] },
     { absent: ['w-1'] },
     { files: [demo, demo] },
   ]) {
     expect(
-      hasPassedAllChecks({ ...passed, ...other }, demo),
-      JSON.stringify(Object.keys(other)),
+      hasPassedAllChecks({ ...healthyBaseline, ...overrides }, demo),
+      JSON.stringify(Object.keys(overrides)),
     ).toBe(false)
   }
 })

@@ -15,9 +15,9 @@ import { startRun } from '../../src/run/journal.js'
 import { writeReadyKeys } from '../pki/ready.js'
 import { changeOf } from './state-root.js'
 
-const started: Promise<unknown>[] = []
+const runningCommands: Promise<unknown>[] = []
 
-const asksOwner = (script: string): boolean => script.startsWith('# guest/observe/owner.sh')
+const isOwnerQuery = (script: string): boolean => script.startsWith('# guest/observe/owner.sh')
 
 /** The lock logs in with `true` first. */
 const isLock = (script: string): boolean =>
@@ -25,14 +25,14 @@ const isLock = (script: string): boolean =>
 
 /**
  * Until the test ends, every host is a machine in memory, also in the fleets that a command opens
- * itself. No program ssh runs and no port is dialed. `others` returns what was sent apart from the
- * lock and the question of identity.
+ * itself. No ssh process runs and no port is dialed. `others` returns all requests except the lock
+ * and the owner query.
  */
 export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => string[] } => {
   const sent: string[] = []
   const fakes = new Map<string, FakeMachine>()
 
-  const fakeOf = ({ name, address }: SshMachine, request: string): FakeMachine => {
+  const recordRequest = ({ name, address }: SshMachine, request: string): FakeMachine => {
     sent.push(request)
     const fake = fakes.get(`${name} ${address}`) ?? new FakeMachine(name, address, respond)
     fakes.set(`${name} ${address}`, fake)
@@ -42,19 +42,19 @@ export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => 
   const ssh = SshMachine.prototype
   const spies = [
     vi.spyOn(ssh, 'sh').mockImplementation(function (script, options) {
-      return fakeOf(this, script).sh(script, options)
+      return recordRequest(this, script).sh(script, options)
     }),
     vi.spyOn(ssh, 'exec').mockImplementation(function (argv, options) {
-      return fakeOf(this, argv.join(' ')).exec(argv, options)
+      return recordRequest(this, argv.join(' ')).exec(argv, options)
     }),
     vi.spyOn(ssh, 'read').mockImplementation(function (path) {
-      return fakeOf(this, `read ${path}`).read(path)
+      return recordRequest(this, `read ${path}`).read(path)
     }),
     vi.spyOn(ssh, 'write').mockImplementation(function (files) {
-      return fakeOf(this, `write ${files.map(({ path }) => path).join(' ')}`).write(files)
+      return recordRequest(this, `write ${files.map(({ path }) => path).join(' ')}`).write(files)
     }),
     vi.spyOn(ssh, 'upload').mockImplementation(function (_, path) {
-      return fakeOf(this, `upload ${path}`).upload()
+      return recordRequest(this, `upload ${path}`).upload()
     }),
     // Behind a jump host, all connections are forwarded.
     vi.spyOn(ssh, 'login').mockImplementation(async function () {
@@ -72,7 +72,7 @@ export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => 
 
   onTestFinished(async () => {
     // After a timeout, a command still runs, and must not reach real hosts.
-    await Promise.allSettled(started.splice(0))
+    await Promise.allSettled(runningCommands.splice(0))
     for (const spy of spies) spy.mockRestore()
   })
 
@@ -80,15 +80,12 @@ export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => 
     sent,
     others: () =>
       sent
-        .filter((script) => !isLock(script) && !asksOwner(script))
+        .filter((script) => !isLock(script) && !isOwnerQuery(script))
         .map((script) => script.split('\n')[0]),
   }
 }
 
-/**
- * Records a cluster on hosts as one that serves. Returns what its hosts answer to the question of
- * identity.
- */
+/** Records a cluster on hosts as in service. Returns its hosts' response to the owner query. */
 export const recordServing = async (cluster: Cluster): Promise<string> => {
   const state = getStateDir(cluster.name, 'hosts')
   mkdirSync(state.dir, { recursive: true })
@@ -102,11 +99,11 @@ export const recordServing = async (cluster: Cluster): Promise<string> => {
   return String(identityFile(cluster, (await readCertificate(state.pki)) ?? '').content)
 }
 
-/** Hosts that give this answer to the question of identity. */
+/** Hosts that give this response to the owner query. */
 export const ownedBy =
   (response: string): Responder =>
   (script) =>
-    asksOwner(script) ? { stdout: response } : undefined
+    isOwnerQuery(script) ? { stdout: response } : undefined
 
 /**
  * Hosts that cannot be inspected. Then a change is refused without a plan, which would wait for the
@@ -121,21 +118,21 @@ export const changeOptions = () => ({
   source: 'auto' as const,
 })
 
-const problemsIn = (error: unknown): Problem[] => {
-  if (error instanceof AggregateError) return error.errors.flatMap(problemsIn)
+const listProblems = (error: unknown): Problem[] => {
+  if (error instanceof AggregateError) return error.errors.flatMap(listProblems)
   if (error instanceof ProblemError) return [error.problem]
   throw error
 }
 
 /** The problems that a command throws. Empty if it succeeds. */
 export const thrownBy = (command: Promise<unknown>): Promise<Problem[]> => {
-  started.push(command)
-  return command.then(() => [], problemsIn)
+  runningCommands.push(command)
+  return command.then(() => [], listProblems)
 }
 
 /** The plan with which a dry run ends. */
 export const dryRunOf = (command: Promise<unknown>): Promise<Plan> => {
-  started.push(command)
+  runningCommands.push(command)
   return command.then(
     () => Promise.reject(new Error('the dry run has a result')),
     (error) => (error instanceof DryRun ? error.plan : Promise.reject(error)),

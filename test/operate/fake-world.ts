@@ -16,24 +16,24 @@ import { balancerConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
 import { bootstrap } from '../plan/bootstrap.js'
 
-const words = (text: string): string[] =>
+const parseUnitNames = (text: string): string[] =>
   text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))
 
 /**
  * Simulates the effect of the steps' scripts on systemd and etcdutl, and reports the resulting
- * facts like a real machine. Everything except these programs is real.
+ * facts like a real machine. Everything except these two tools is real.
  */
-const respond =
+const createResponder =
   (units: Map<string, Set<string>>): Responder =>
   (script, machine) => {
-    const active = units.get(machine.name) ?? new Set<string>()
-    units.set(machine.name, active)
+    const activeUnits = units.get(machine.name) ?? new Set<string>()
+    units.set(machine.name, activeUnits)
     if (script.includes('echo "clock')) {
       const digests = Object.entries(machine.digests()).map(
         ([path, digest]) => `${digest}  ${path}`,
       )
       const present = machine.files.has(memberStamp) ? [`present ${etcdWalPath}`] : []
-      const states = [...active].flatMap((unit) => [`Id=${unit}`, 'ActiveState=active'])
+      const states = [...activeUnits].flatMap((unit) => [`Id=${unit}`, 'ActiveState=active'])
       const clock = `clock ${Date.now()}000000`
 
       const lines = [
@@ -64,22 +64,24 @@ const respond =
 
     for (const line of script.split('\n')) {
       if (/systemctl (start|restart|enable --now)/.test(line)) {
-        for (const unit of words(line)) active.add(unit)
+        for (const unit of parseUnitNames(line)) activeUnits.add(unit)
       }
       if (/systemctl (stop|disable --now)/.test(line)) {
-        for (const unit of words(line)) active.delete(unit)
+        for (const unit of parseUnitNames(line)) activeUnits.delete(unit)
       }
 
-      const removed = /^rm -f (\/var\/lib\/quorate\/\S+)/.exec(line)
-      if (removed?.[1]) machine.files.delete(removed[1])
+      const removal = /^rm -f (\/var\/lib\/quorate\/\S+)/.exec(line)
+      if (removal?.[1]) machine.files.delete(removal[1])
     }
 
     // The parameters of a guest script are variables at its start.
-    for (const unit of words(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? '')) active.add(unit)
+    for (const unit of parseUnitNames(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? ''))
+      activeUnits.add(unit)
     for (const path of /^manifests='?([^'\n]*)/m.exec(script)?.[1]?.split(' ') ?? []) {
       machine.files.set(path, { content: Buffer.from(path), mode: 0o600 })
     }
-    if (script.includes('kubeadm init')) active.add('kubelet.service').add('containerd.service')
+    if (script.includes('kubeadm init'))
+      activeUnits.add('kubelet.service').add('containerd.service')
     if (script.includes('etcdutl snapshot restore')) {
       machine.files.set(memberStamp, { content: Buffer.from(machine.name), mode: 0o600 })
     }
@@ -108,19 +110,21 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
   const state = getStateDir(cluster.name, 'hosts', root)
   const units = new Map<string, Set<string>>()
   let connected = true
-  const response = respond(units)
-  const fleet = fakeFleet(cluster.machines, (...asked) =>
-    connected ? response(...asked) : { exit: 255, stderr: 'connection refused' },
+  const responder = createResponder(units)
+  const fleet = fakeFleet(cluster.machines, (...request) =>
+    connected ? responder(...request) : { exit: 255, stderr: 'connection refused' },
   )
-  const done = new Set<string>()
+  const completedSteps = new Set<string>()
 
-  const remembered = (id: string): StepWork => ({
+  const simulateStep = (id: string): StepWork => ({
     observe: async (_, machine) =>
-      done.has(`${id}/${machine}`) ? { state: 'done' } : { state: 'todo', reason: 'not yet' },
-    run: async (_, machine) => void done.add(`${id}/${machine}`),
+      completedSteps.has(`${id}/${machine}`)
+        ? { state: 'done' }
+        : { state: 'todo', reason: 'not yet' },
+    run: async (_, machine) => void completedSteps.add(`${id}/${machine}`),
   })
 
-  const whole = [
+  const simulatedPhases = [
     'etcd/promote',
     'etcd/retire',
     'etcd/usable',
@@ -148,7 +152,10 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
         },
       )
     },
-    tree: { stages: bootstrap, work: Object.fromEntries(whole.map((id) => [id, remembered(id)])) },
+    tree: {
+      stages: bootstrap,
+      work: Object.fromEntries(simulatedPhases.map((id) => [id, simulateStep(id)])),
+    },
     disconnect: () => {
       connected = false
     },

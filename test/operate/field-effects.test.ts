@@ -25,29 +25,33 @@ import { declareNodes } from '../../src/steps/nodes.js'
 
 type Fields = { [name: string]: unknown }
 
-const ofKind = (kind: string, more: Fields = {}): Fields => ({ apiVersion: 'v1', kind, ...more })
+const buildObject = (kind: string, fields: Fields = {}): Fields => ({
+  apiVersion: 'v1',
+  kind,
+  ...fields,
+})
 
 const flagFiles: Record<string, Fields> = {
-  'apiServer.admission-control-config-file': ofKind('AdmissionConfiguration'),
-  'apiServer.audit-policy-file': ofKind('Policy', { rules: [{ level: 'None' }] }),
+  'apiServer.admission-control-config-file': buildObject('AdmissionConfiguration'),
+  'apiServer.audit-policy-file': buildObject('Policy', { rules: [{ level: 'None' }] }),
   'apiServer.audit-webhook-config-file': { clusters: [{}] },
-  'apiServer.authentication-config': ofKind('AuthenticationConfiguration'),
+  'apiServer.authentication-config': buildObject('AuthenticationConfiguration'),
   'apiServer.authentication-token-webhook-config-file': { clusters: [{}] },
-  'apiServer.authorization-config': ofKind('AuthorizationConfiguration', {
+  'apiServer.authorization-config': buildObject('AuthorizationConfiguration', {
     authorizers: [{ type: 'Node' }, { type: 'RBAC' }],
   }),
   'apiServer.authorization-webhook-config-file': { clusters: [{}] },
-  'apiServer.egress-selector-config-file': ofKind('EgressSelectorConfiguration'),
-  'apiServer.encryption-provider-config': ofKind('EncryptionConfiguration', {
+  'apiServer.egress-selector-config-file': buildObject('EgressSelectorConfiguration'),
+  'apiServer.encryption-provider-config': buildObject('EncryptionConfiguration', {
     resources: [{ resources: ['secrets'], providers: [{ identity: {} }] }],
   }),
   'apiServer.oidc-ca-file': {},
   'apiServer.token-auth-file': {},
-  'apiServer.tracing-config-file': ofKind('TracingConfiguration'),
+  'apiServer.tracing-config-file': buildObject('TracingConfiguration'),
   'apiServer.others': {},
   'controllerManager.cloud-config': {},
   'controllerManager.others': {},
-  'scheduler.config': ofKind('KubeSchedulerConfiguration', {
+  'scheduler.config': buildObject('KubeSchedulerConfiguration', {
     clientConnection: { kubeconfig: '/etc/kubernetes/scheduler.conf' },
   }),
   'scheduler.others': {},
@@ -81,13 +85,13 @@ beforeAll(async () => {
     writeFileSync(join(dir, name), `# ${name}\n${stringify(content)}`)
   }
   writeFileSync(join(dir, 'etcd.yaml'), 'metadata: { labels: { a: my-patch } }')
-  writeFileSync(join(dir, 'host.yaml'), textOf(host('10.99.0.2')))
-  writeFileSync(join(dir, 'host-2.yaml'), textOf(host('10.99.0.3')))
+  writeFileSync(join(dir, 'host.yaml'), renderClusterFile(host('10.99.0.2')))
+  writeFileSync(join(dir, 'host-2.yaml'), renderClusterFile(host('10.99.0.3')))
 })
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-const textOf = (file: Fields): string =>
+const renderClusterFile = (file: Fields): string =>
   stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', ...file })
 
 const machines = (prefix: string, address: string, roles: string[]) =>
@@ -167,7 +171,7 @@ interface Effect {
   with?: Record<string, unknown>
 }
 
-const ssh = (path: string): Record<string, Effect> => ({
+const buildSshEffects = (path: string): Record<string, Effect> => ({
   [`${path}.user`]: { value: 'admin', text: '"-l","admin"' },
   [`${path}.port`]: { value: 2222, text: '"-p","2222"' },
   [`${path}.identityFile`]: { value: 'other', text: '/other","-o","IdentitiesOnly=yes"' },
@@ -175,8 +179,8 @@ const ssh = (path: string): Record<string, Effect> => ({
   [`${path}.knownHostsFile`]: { value: 'other', text: 'UserKnownHostsFile=' },
 })
 
-const withProxy = (more: Fields): Fields => ({
-  'spec.proxy': { url: 'http://wall.example', ...more },
+const withProxy = (fields: Fields): Fields => ({
+  'spec.proxy': { url: 'http://wall.example', ...fields },
 })
 
 const withStatsPage = (): Fields => ({
@@ -185,7 +189,7 @@ const withStatsPage = (): Fields => ({
 
 const withPort = (): Fields => ({ 'spec.firewall': { ports: [{ port: 53 }] } })
 
-const kept = (): Fields => ({
+const withKeptKubelet = (): Fields => ({
   'spec.network.plugin': 'none',
   'spec.machines[].keep': { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd' },
 })
@@ -461,23 +465,23 @@ const effects: Record<string, Effect> = {
   'spec.machines[].keep.kubelet': {
     value: '/opt/kubelet',
     text: 'ExecStart=/opt/kubelet ',
-    with: kept(),
+    with: withKeptKubelet(),
   },
   'spec.machines[].keep.cgroupDriver': {
     value: 'cgroupfs',
     text: 'cgroupDriver: cgroupfs',
-    with: kept(),
+    with: withKeptKubelet(),
   },
   'spec.machines[].keep.kubeletVersion': {
     value: 'v1.33.4',
     text: 'maxContainerRestartPeriod',
     removes: true,
-    with: kept(),
+    with: withKeptKubelet(),
   },
   'spec.machines[].keep.serverTLSBootstrap': {
     value: true,
     text: 'serverTLSBootstrap: true',
-    with: kept(),
+    with: withKeptKubelet(),
   },
   'spec.machines[].keep.apiOnAllAddresses': {
     value: true,
@@ -485,33 +489,33 @@ const effects: Record<string, Effect> = {
     with: {
       'spec.machines': machines('m', '10.99.0.1', ['control-plane', 'etcd', 'balancer']),
       'spec.endpoint.port': 8443,
-      ...kept(),
+      ...withKeptKubelet(),
     },
   },
-  ...ssh('spec.ssh'),
+  ...buildSshEffects('spec.ssh'),
   'spec.machines[].name': { value: 'omega', text: 'omega' },
   'spec.machines[].address': { value: '10.99.0.99', text: '"10.99.0.99"]' },
   'spec.machines[].zone': { value: 'attic', text: '"topology.kubernetes.io/zone":"attic"' },
   'spec.machines[].roles': { value: ['worker', 'balancer'], text: 'unicast_src_ip 10.99.0.21' },
   'spec.machines[].ssh.address': { value: 'gate', text: '"gate"]' },
-  ...ssh('spec.machines[].ssh'),
+  ...buildSshEffects('spec.machines[].ssh'),
 }
 
 /** Sets a field. `[]` is the first item of a list. */
-const set = (file: Fields, path: string, value: unknown): void => {
+const setField = (file: Fields, path: string, value: unknown): void => {
   const keys = path.replaceAll('[]', '.0').split('.')
   const last = keys.pop() as string
-  let at = file
+  let parent = file
   for (const key of keys) {
-    if (typeof at[key] !== 'object') at[key] = {}
-    at = at[key] as Fields
+    if (typeof parent[key] !== 'object') parent[key] = {}
+    parent = parent[key] as Fields
   }
 
-  at[last] = value
+  parent[last] = value
 }
 
 /** Runs the steps that declare objects, and returns the objects. The cluster is empty. */
-const declared = async (ctx: StepContext): Promise<unknown[]> => {
+const collectDeclaredObjects = async (ctx: StepContext): Promise<unknown[]> => {
   const objects: unknown[] = []
   const client = {
     apply: async (object: unknown) => void objects.push(object),
@@ -522,7 +526,7 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
     getObjectPath: async () => '/',
   } as unknown as KubernetesClient
 
-  const own = {
+  const fakeContext = {
     ...ctx,
     api: async () => client,
     host: { api: async () => client },
@@ -534,7 +538,7 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
     declareObjects,
     ...(ctx.cluster.hosted ? [declareHosted] : []),
   ]) {
-    await step.run(own, '')
+    await step.run(fakeContext, '')
   }
 
   return objects
@@ -544,7 +548,7 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
  * Everything that machines and API servers receive for a cluster file, and the commands that
  * connect to the machines.
  */
-const outcomeOf = async (text: string): Promise<string> => {
+const renderOutcome = async (text: string): Promise<string> => {
   const { cluster, problems } = loadCluster(text, join(dir, 'cluster.yaml'))
   if (!cluster) throw new Error(JSON.stringify(problems))
 
@@ -558,8 +562,9 @@ const outcomeOf = async (text: string): Promise<string> => {
     files.push(...(await loadPartFiles(cluster, machine, { dir, readOnly: true })))
   }
 
-  const [first] = cluster.machines
-  const secrets = cluster.etcd.external && first ? await pki.filesFor(cluster, first) : []
+  const [firstMachine] = cluster.machines
+  const secrets =
+    cluster.etcd.external && firstMachine ? await pki.filesFor(cluster, firstMachine) : []
   const ctx = {
     cluster,
     timing,
@@ -571,18 +576,19 @@ const outcomeOf = async (text: string): Promise<string> => {
       ({ path, content }) => `${path}\n${content}`,
     ),
     ...files.map(({ filled }) => filled?.content()),
-    ...(await declared(ctx)).map((one) => JSON.stringify(one)),
+    ...(await collectDeclaredObjects(ctx)).map((object) => JSON.stringify(object)),
     ...cluster.machines.map(({ name }) =>
       JSON.stringify((fleet.machine(name) as SshMachine).argv()),
     ),
   ].join('\n')
 }
 
-const known = new Map<string, Promise<string>>()
+const outcomeCache = new Map<string, Promise<string>>()
 
 const isInOutcome = async (text: string, file: Fields): Promise<boolean> => {
-  const outcome = known.get(textOf(file)) ?? outcomeOf(textOf(file))
-  known.set(textOf(file), outcome)
+  const outcome =
+    outcomeCache.get(renderClusterFile(file)) ?? renderOutcome(renderClusterFile(file))
+  outcomeCache.set(renderClusterFile(file), outcome)
   return (await outcome).includes(text)
 }
 
@@ -591,11 +597,11 @@ describe('every field of the cluster file has an effect', () => {
   afterAll(() => void vi.unstubAllEnvs())
 
   it('and an entry in this test', () => {
-    const all = fieldTable()
+    const leafPaths = fieldTable()
       .filter(
         ({ path, type }) => type !== 'mapping' && type !== 'list of mappings' && path.includes('.'),
       )
-      .map((one) => one.path)
+      .map((field) => field.path)
       // These need an API server: test/steps/addons.real.test.ts and
       // test/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
@@ -604,33 +610,37 @@ describe('every field of the cluster file has an effect', () => {
 
     const isMapping = (path: string): boolean =>
       fieldTable().some(
-        (one) =>
-          one.path === path &&
-          one.type === 'mapping' &&
-          !all.some((other) => other.startsWith(`${path}.`)),
+        (field) =>
+          field.path === path &&
+          field.type === 'mapping' &&
+          !leafPaths.some((otherPath) => otherPath.startsWith(`${path}.`)),
       )
 
-    const maps = Object.keys(effects).filter(
+    const mappingPaths = Object.keys(effects).filter(
       (path) => path.includes('.extraArgs.') || isMapping(path),
     )
 
     // Only a lab shows this effect: test/changes/debian-13.test.ts.
-    const ofLabs = ['spec.lab.os']
-    expect([...Object.keys(effects), ...ofLabs].sort()).toEqual([...all, ...maps].sort())
+    const labOnlyPaths = ['spec.lab.os']
+    expect([...Object.keys(effects), ...labOnlyPaths].sort()).toEqual(
+      [...leafPaths, ...mappingPaths].sort(),
+    )
   })
 
   it.each(Object.entries(effects))(
     '%s',
-    async (path, { value, text, removes = false, base = 'plain', with: more = {} }) => {
-      const without = structuredClone(bases[base]) as Fields
-      if (path === 'spec.network.plugin') set(without, path, 'none')
+    async (path, { value, text, removes = false, base = 'plain', with: fields = {} }) => {
+      const baseFile = structuredClone(bases[base]) as Fields
+      if (path === 'spec.network.plugin') setField(baseFile, path, 'none')
 
-      const changed = structuredClone(without)
-      for (const [other, its] of Object.entries(more)) set(changed, other, its)
-      set(changed, path, value)
+      const changedFile = structuredClone(baseFile)
+      for (const [otherPath, otherValue] of Object.entries(fields))
+        setField(changedFile, otherPath, otherValue)
+      setField(changedFile, path, value)
+
       expect({
-        with: await isInOutcome(text, changed),
-        without: await isInOutcome(text, without),
+        with: await isInOutcome(text, changedFile),
+        without: await isInOutcome(text, baseFile),
       }).toEqual({
         with: !removes,
         without: removes,

@@ -20,7 +20,7 @@ import { changeOf } from './state-root.js'
 
 const applied = defaultCluster()
 
-const changed = (network: Partial<Cluster['network']>): Cluster => ({
+const withNetwork = (network: Partial<Cluster['network']>): Cluster => ({
   ...applied,
   network: { ...applied.network, ...network },
 })
@@ -30,50 +30,50 @@ describe('a field that a running cluster cannot change', () => {
     ['podSubnet', '10.64.0.0/16'],
     ['serviceSubnet', '10.97.0.0/16'],
     ['dnsDomain', 'example.org'],
-  ] as const)('is rejected by plan and apply: %s', async (field, now) => {
-    const world = fakeWorld(changed({ [field]: now }))
+  ] as const)('is rejected by plan and apply: %s', async (field, value) => {
+    const world = fakeWorld(withNetwork({ [field]: value }))
     try {
       const session = await world.session()
       mkdirSync(session.state.dir, { recursive: true })
       writeFileSync(session.state.cluster, JSON.stringify(changeOf(applied)))
 
-      const refused = {
+      const refusal = {
         errors: [
           {
             problem: {
               code: 'Q4063',
-              data: { field: `spec.network.${field}`, was: applied.network[field], now },
+              data: { field: `spec.network.${field}`, was: applied.network[field], now: value },
             },
           },
         ],
       }
 
       await expect(planCluster(session, createHostsProvider(session.fleet))).rejects.toMatchObject(
-        refused,
+        refusal,
       )
       await expect(
         buildCluster(session, { provider: createHostsProvider(session.fleet) }, () => false),
-      ).rejects.toMatchObject(refused)
+      ).rejects.toMatchObject(refusal)
     } finally {
       world.remove()
     }
   })
 })
 
-it("refuses a change between the routed pod network and the owner's plugin", () => {
+it("refuses a change between the routed pod network and the user's plugin", () => {
   const [none, manifest] = [
-    changed({ plugin: { kind: 'none' } }),
-    changed({ plugin: { kind: 'manifest', path: 'plugin.yaml', text: '' } }),
+    withNetwork({ plugin: { kind: 'none' } }),
+    withNetwork({ plugin: { kind: 'manifest', path: 'plugin.yaml', text: '' } }),
   ]
-  const refused = [{ code: 'Q4063', data: { field: 'spec.network.plugin' } }]
+  const refusal = [{ code: 'Q4063', data: { field: 'spec.network.plugin' } }]
 
-  expect(findUnsupportedChanges(applied, none)).toMatchObject(refused)
-  expect(findUnsupportedChanges(manifest, applied)).toMatchObject(refused)
+  expect(findUnsupportedChanges(applied, none)).toMatchObject(refusal)
+  expect(findUnsupportedChanges(manifest, applied)).toMatchObject(refusal)
   expect(findUnsupportedChanges(none, manifest)).toEqual([])
 })
 
 describe('a change that would leave the data or the clients behind', () => {
-  const at = (hosts: string[], more: Partial<ExternalEtcd> = {}): Cluster => ({
+  const withExternalEtcd = (hosts: string[], overrides: Partial<ExternalEtcd> = {}): Cluster => ({
     ...applied,
     etcd: {
       external: {
@@ -81,7 +81,7 @@ describe('a change that would leave the data or the clients behind', () => {
         caFile: 'a',
         certFile: 'b',
         keyFile: 'c',
-        ...more,
+        ...overrides,
       },
     },
     machines: applied.machines.map((machine) => ({
@@ -90,10 +90,13 @@ describe('a change that would leave the data or the clients behind', () => {
     })),
   })
 
-  const separate: Cluster = {
-    ...at([]),
+  const separateEtcd: Cluster = {
+    ...withExternalEtcd([]),
     etcd: {},
-    machines: [...at([]).machines, { name: 'e-1', address: '10.99.0.61', roles: ['etcd'] }],
+    machines: [
+      ...withExternalEtcd([]).machines,
+      { name: 'e-1', address: '10.99.0.61', roles: ['etcd'] },
+    ],
   }
 
   /** While etcd moves, members of both kinds have the data. */
@@ -102,43 +105,46 @@ describe('a change that would leave the data or the clients behind', () => {
     usedFrom: Cluster['etcd']['usedFrom'] & string,
   ): Cluster => ({
     ...cluster,
-    machines: [...cluster.machines, ...separate.machines.slice(-1)],
+    machines: [...cluster.machines, ...separateEtcd.machines.slice(-1)],
     etcd: { usedFrom },
   })
 
-  const from = (cluster: Cluster, endpoint: Partial<Cluster['endpoint']>): Cluster => ({
+  const withEndpoint = (cluster: Cluster, endpoint: Partial<Cluster['endpoint']>): Cluster => ({
     ...cluster,
     endpoint: { ...cluster.endpoint, ...endpoint },
   })
 
-  const as = (cluster: Cluster, name: string, roles: Role[]): Cluster => ({
+  const withRoles = (cluster: Cluster, name: string, roles: Role[]): Cluster => ({
     ...cluster,
     machines: cluster.machines.map((machine) =>
       machine.name === name ? { ...machine, roles } : machine,
     ),
   })
 
-  const elsewhere = (cluster: Cluster, name: string): Cluster => ({
+  const withNewHost = (cluster: Cluster, name: string): Cluster => ({
     ...cluster,
     machines: cluster.machines.map((machine) =>
       machine.name === name ? { ...machine, address: '10.99.0.99' } : machine,
     ),
   })
 
-  const at9 = { address: '10.99.0.9', port: 6443, virtualRouterId: 9 }
-  const own = {
+  const newAddress = { address: '10.99.0.9', port: 6443, virtualRouterId: 9 }
+  const oldAddress = {
     address: applied.endpoint.address,
     port: 6443,
     virtualRouterId: applied.virtualRouterId,
   }
 
-  const both = from(applied, { also: [at9] })
-  const moved: Cluster = {
-    ...from(applied, { address: at9.address, also: [own] }),
+  const bothAddresses = withEndpoint(applied, { also: [newAddress] })
+  const movedEndpoint: Cluster = {
+    ...withEndpoint(applied, { address: newAddress.address, also: [oldAddress] }),
     virtualRouterId: 9,
   }
-  const alone: Cluster = { ...moved, endpoint: { address: at9.address, port: 6443 } }
-  const local = from(
+  const newAddressOnly: Cluster = {
+    ...movedEndpoint,
+    endpoint: { address: newAddress.address, port: 6443 },
+  }
+  const nodeLocal = withEndpoint(
     { ...applied, balancer: 'node-local' },
     { address: controlPlanes(applied)[0]?.address ?? '' },
   )
@@ -151,17 +157,31 @@ describe('a change that would leave the data or the clients behind', () => {
       ('etcd-cannot-move' | 'endpoint-in-use' | 'role-cannot-be-taken' | 'router-id-in-use')?,
     ]
   >([
-    ['own etcd to an external one', applied, at(['e']), 'etcd-cannot-move'],
-    ['external etcd to an own one', at(['e']), applied, 'etcd-cannot-move'],
-    ['another prefix', at(['e']), at(['e'], { prefix: '/blue' }), 'etcd-cannot-move'],
-    ['another external etcd', at(['e', 'f']), at(['g']), 'etcd-cannot-move'],
-    ['another member of the same external etcd', at(['e', 'f']), at(['f', 'g'])],
-    ['etcd on control planes to separate machines', applied, separate, 'etcd-cannot-move'],
-    ['etcd on separate machines to control planes', separate, applied, 'etcd-cannot-move'],
+    ['managed etcd to an external one', applied, withExternalEtcd(['e']), 'etcd-cannot-move'],
+    ['external etcd to a managed one', withExternalEtcd(['e']), applied, 'etcd-cannot-move'],
+    [
+      'another prefix',
+      withExternalEtcd(['e']),
+      withExternalEtcd(['e'], { prefix: '/blue' }),
+      'etcd-cannot-move',
+    ],
+    [
+      'another external etcd',
+      withExternalEtcd(['e', 'f']),
+      withExternalEtcd(['g']),
+      'etcd-cannot-move',
+    ],
+    [
+      'another member of the same external etcd',
+      withExternalEtcd(['e', 'f']),
+      withExternalEtcd(['f', 'g']),
+    ],
+    ['etcd on control planes to separate machines', applied, separateEtcd, 'etcd-cannot-move'],
+    ['etcd on separate machines to control planes', separateEtcd, applied, 'etcd-cannot-move'],
     [
       'etcd on control planes to separate machines that have joined',
       withMember(applied, 'stacked'),
-      separate,
+      separateEtcd,
     ],
     [
       'back to the control planes before others use the new members',
@@ -175,78 +195,90 @@ describe('a change that would leave the data or the clients behind', () => {
     ],
     [
       'a separate member that becomes a control plane',
-      separate,
-      as(applied, 'e-1', ['control-plane', 'etcd']),
+      separateEtcd,
+      withRoles(applied, 'e-1', ['control-plane', 'etcd']),
       'etcd-cannot-move',
     ],
     [
       'another address of the endpoint',
       applied,
-      from(applied, { address: '10.99.0.9' }),
+      withEndpoint(applied, { address: '10.99.0.9' }),
       'endpoint-in-use',
     ],
-    ['another port of the endpoint', applied, from(applied, { port: 8443 }), 'endpoint-in-use'],
+    [
+      'another port of the endpoint',
+      applied,
+      withEndpoint(applied, { port: 8443 }),
+      'endpoint-in-use',
+    ],
     [
       'a control plane that becomes a worker',
       applied,
-      as(applied, 'cp-3', ['worker']),
+      withRoles(applied, 'cp-3', ['worker']),
       'role-cannot-be-taken',
     ],
     [
       'a worker that becomes a balancer only',
       applied,
-      as(applied, 'w-1', ['balancer']),
+      withRoles(applied, 'w-1', ['balancer']),
       'role-cannot-be-taken',
     ],
-    ['a balancer that becomes a worker', applied, as(applied, 'lb-1', ['worker'])],
+    ['a balancer that becomes a worker', applied, withRoles(applied, 'lb-1', ['worker'])],
     [
       'another host with the name and other roles',
       applied,
-      elsewhere(as(applied, 'cp-3', ['worker']), 'cp-3'),
+      withNewHost(withRoles(applied, 'cp-3', ['worker']), 'cp-3'),
     ],
-    ['a further address of the endpoint', applied, both],
-    ['a new endpoint before the balancers know its address', applied, moved, 'endpoint-in-use'],
-    ['a new endpoint that the balancers know', both, moved],
-    ['a new endpoint without the previous one', both, alone, 'endpoint-in-use'],
-    ['the end of the previous endpoint', moved, alone],
-    ['the return to the previous endpoint', moved, both],
+    ['an additional address of the endpoint', applied, bothAddresses],
+    [
+      'a new endpoint before the balancers know its address',
+      applied,
+      movedEndpoint,
+      'endpoint-in-use',
+    ],
+    ['a new endpoint that the balancers know', bothAddresses, movedEndpoint],
+    ['a new endpoint without the previous one', bothAddresses, newAddressOnly, 'endpoint-in-use'],
+    ['the removal of the previous endpoint', movedEndpoint, newAddressOnly],
+    ['the return to the previous endpoint', movedEndpoint, bothAddresses],
     ['another VRRP router id', applied, { ...applied, virtualRouterId: 9 }, 'router-id-in-use'],
     [
       'another VRRP router id for the previous endpoint',
-      both,
-      from(moved, { also: [{ ...own, virtualRouterId: 8 }] }),
+      bothAddresses,
+      withEndpoint(movedEndpoint, { also: [{ ...oldAddress, virtualRouterId: 8 }] }),
       'router-id-in-use',
     ],
     ['nginx instead of haproxy', applied, { ...applied, balancer: 'nginx-keepalived' }],
-    ['a proxy on every node instead of a virtual IP', applied, local],
+    ['a proxy on every node instead of a virtual IP', applied, nodeLocal],
     [
-      'another control plane as the endpoint, while the previous one still answers',
-      local,
-      from(local, { address: controlPlanes(applied)[1]?.address ?? '' }),
+      'another control plane as the endpoint, while the previous one still responds',
+      nodeLocal,
+      withEndpoint(nodeLocal, { address: controlPlanes(applied)[1]?.address ?? '' }),
     ],
-  ])('%s', (_, was, now, refused) => {
-    expect(findUnsupportedChanges(was, now).map((change) => change.code)).toEqual(
-      refused ? [problemCodes[refused]] : [],
+  ])('%s', (_, running, desired, refusal) => {
+    expect(findUnsupportedChanges(running, desired).map((change) => change.code)).toEqual(
+      refusal ? [problemCodes[refusal]] : [],
     )
-    expect(findUnsupportedChanges(was, now, { restored: true })).toEqual([])
+    expect(findUnsupportedChanges(running, desired, { restored: true })).toEqual([])
   })
 
   it('is a return to the previous endpoint without the next one, which nodes may use since an interrupted change', () => {
-    const refused = (desired: Cluster, begun: Cluster) =>
-      findUnsupportedChanges(both, desired, { begun: [begun] }).map((change) => change.data)
+    const listRefusals = (desired: Cluster, unfinished: Cluster) =>
+      findUnsupportedChanges(bothAddresses, desired, { begun: [unfinished] }).map(
+        (change) => change.data,
+      )
 
-    expect(refused(applied, moved)).toMatchObject([
+    expect(listRefusals(applied, movedEndpoint)).toMatchObject([
       { was: '10.99.0.9:6443', now: '10.99.0.10:6443' },
     ])
-    expect([refused(both, moved), refused(moved, moved), refused(applied, both)]).toEqual([
-      [],
-      [],
-      [],
-    ])
+    expect([
+      listRefusals(bothAddresses, movedEndpoint),
+      listRefusals(movedEndpoint, movedEndpoint),
+      listRefusals(applied, bothAddresses),
+    ]).toEqual([[], [], []])
   })
 
   it('is rejected by an apply that continues a restore, because the new members would have no data', async () => {
-    const world = fakeWorld(separate)
+    const world = fakeWorld(separateEtcd)
     try {
       const session = await world.session()
       mkdirSync(session.state.dir, { recursive: true })

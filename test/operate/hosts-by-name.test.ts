@@ -20,7 +20,7 @@ beforeEach(() => {
   }
 })
 
-const fileWith = (worker) =>
+const renderClusterFile = (worker) =>
   stringify({
     apiVersion: 'quorate.dev/v1alpha1',
     kind: 'Cluster',
@@ -35,26 +35,33 @@ const fileWith = (worker) =>
     },
   })
 
-const byName = fileWith({ address: 'w-1.corp.example' })
+const fileWithHostName = renderClusterFile({ address: 'w-1.corp.example' })
 const dnsDown = () => Promise.reject(new Error('no name server answers'))
 
-const load = (addresses?: string[], text = byName) =>
+const load = (addresses?: string[], text = fileWithHostName) =>
   loadLocated(
     text,
     'demo.yaml',
     findRecordedHost('hosts', addresses ? async () => addresses : dnsDown),
   )
 
-const errorsOf = ({ problems }) =>
+const listErrors = ({ problems }) =>
   problems.flatMap((problem) =>
     problem.severity === 'error' ? [`${problem.at.line} ${getProblemTexts(problem).message}`] : [],
   )
 
-const changeOf = (cluster) => ({ v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
+const toChangeRecord = (cluster) => ({
+  v: 1,
+  generation: 1,
+  at: '',
+  by: '',
+  certificates: '',
+  cluster,
+})
 
-const record = async (keep, place, cluster) => {
-  mkdirSync(getStateDir('demo', place).dir, { recursive: true })
-  await keep(getStateDir('demo', place), changeOf(cluster))
+const record = async (writeRecord, providerName, cluster) => {
+  mkdirSync(getStateDir('demo', providerName).dir, { recursive: true })
+  await writeRecord(getStateDir('demo', providerName), toChangeRecord(cluster))
 }
 
 it('takes the address of a new host from DNS, and writes its name again', async () => {
@@ -65,9 +72,10 @@ it('takes the address of a new host from DNS, and writes its name again', async 
 
 it.each([writeApplied, writeIntended])(
   'keeps the recorded address when DNS changes or fails (%#)',
-  async (keep) => {
+  async (writeRecord) => {
     const { cluster } = await load(['10.99.0.31'])
-    await record(keep, 'hosts', cluster)
+    await record(writeRecord, 'hosts', cluster)
+
     expect((await load(['10.99.0.77'])).cluster).toEqual(cluster)
     expect((await load()).cluster).toEqual(cluster)
   },
@@ -79,37 +87,37 @@ it('does not take the address of a host from a lab', async () => {
 })
 
 it('refuses a name without exactly one usable address, at its line', async () => {
-  expect(errorsOf(await load())).toEqual([
+  expect(listErrors(await load())).toEqual([
     expect.stringMatching(/^19 .*w-1.corp.example: no name server answers/),
   ])
-  expect(errorsOf(await load(['10.99.0.31', '10.99.0.32']))).toEqual([
+  expect(listErrors(await load(['10.99.0.31', '10.99.0.32']))).toEqual([
     expect.stringContaining('10.99.0.31 and 10.99.0.32'),
   ])
-  expect(errorsOf(await load(['127.0.1.1']))).toEqual([expect.stringContaining('loopback')])
+  expect(listErrors(await load(['127.0.1.1']))).toEqual([expect.stringContaining('loopback')])
 })
 
 it('does not resolve a mistyped address', async () => {
-  expect(errorsOf(await load(['10.99.0.31'], fileWith({ address: '10.99.0.3l' })))).toEqual([
-    expect.stringContaining('not an IPv4 address'),
-  ])
+  expect(
+    listErrors(await load(['10.99.0.31'], renderClusterFile({ address: '10.99.0.3l' }))),
+  ).toEqual([expect.stringContaining('not an IPv4 address')])
 })
 
 it.each(['-oProxyCommand=x', 'admin@gate', 'gate:22', 'a b'])(
   'refuses the SSH address %s',
   async (address) => {
-    expect(errorsOf(await load([], fileWith({ address: '10.99.0.31', ssh: { address } })))).toEqual(
-      [expect.stringContaining('ssh.address')],
-    )
+    expect(
+      listErrors(await load([], renderClusterFile({ address: '10.99.0.31', ssh: { address } }))),
+    ).toEqual([expect.stringContaining('ssh.address')])
   },
 )
 
 it('reaches a replaced host at its own SSH address', async () => {
-  const at = async (address, gate) =>
-    (await load([], fileWith({ address, ssh: { address: gate } }))).cluster
+  const loadWithAddresses = async (address, sshAddress) =>
+    (await load([], renderClusterFile({ address, ssh: { address: sshAddress } }))).cluster
 
   const previous = findPreviousHosts(
-    await at('10.99.0.32', 'new'),
-    changeOf(await at('10.99.0.31', 'old')),
+    await loadWithAddresses('10.99.0.32', 'new'),
+    toChangeRecord(await loadWithAddresses('10.99.0.31', 'old')),
     undefined,
   )
 

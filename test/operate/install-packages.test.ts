@@ -5,24 +5,24 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { packageScript } from '../../src/machine/package-script.js'
 
-const desired =
+const packageLines =
   'haproxy haproxy.service haproxy\nkeepalived keepalived.service keepalived\nnft nftables.service nftables\nsocat - socat'
 
 /** Runs the script on a host whose apt and systemd only record their arguments. */
 describe('packages on a host in use', () => {
   let dir = ''
 
-  const program = (name: string, text = ''): void => {
+  const stubCommand = (name: string, text = ''): void => {
     writeFileSync(join(dir, name), `#!/bin/sh\necho "${name} $*" >> ${dir}/log\n${text}\n`)
     chmodSync(join(dir, name), 0o755)
   }
 
   const run = (): string[] => {
     writeFileSync(join(dir, 'log'), '')
-    const script = packageScript('install/packages.sh', { desired, archive: '' }).replace(
-      'state=/var/lib/quorate',
-      `state=${dir}`,
-    )
+    const script = packageScript('install/packages.sh', {
+      wanted: packageLines,
+      archive: '',
+    }).replace('state=/var/lib/quorate', `state=${dir}`)
 
     try {
       execFileSync('/bin/sh', [], {
@@ -45,12 +45,12 @@ describe('packages on a host in use', () => {
       '-c',
       `mkdir ${dir}/tools ${dir}/before && for p in mkdir rm mv cat tr grep; do ln -s "$(command -v $p)" ${dir}/tools/; done`,
     ])
-    for (const name of ['haproxy', 'nft']) program(name)
-    program('dpkg')
-    program('apt-get')
+    for (const name of ['haproxy', 'nft']) stubCommand(name)
+    stubCommand('dpkg')
+    stubCommand('apt-get')
 
-    // Only the owner's services exist.
-    program(
+    // Only the user's services exist.
+    stubCommand(
       'systemctl',
       'case "$1 $2" in "cat haproxy.service"|"cat nftables.service") exit 0;; cat*) exit 1;; esac',
     )
@@ -60,6 +60,7 @@ describe('packages on a host in use', () => {
 
   it('changes only services that it installs', () => {
     const output = run()
+
     expect(output.filter((line) => line.startsWith('apt-get'))).toEqual([
       expect.stringMatching(/ keepalived socat$/),
     ])
@@ -73,16 +74,17 @@ describe('packages on a host in use', () => {
     ])
   })
 
-  it('waits for another program that updates the lists of packages', () => {
-    program('sleep', `: > ${dir}/free`)
-    const locked =
+  it('waits for another process that updates the package lists', () => {
+    stubCommand('sleep', `: > ${dir}/free`)
+    const failWithLock =
       'echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 9 (apt-get)" >&2; exit 100'
-    program(
+    stubCommand(
       'apt-get',
-      `case "$1 $([ -e ${dir}/free ] || echo busy)" in "install busy") exit 100 ;; "update busy") ${locked} ;; esac`,
+      `case "$1 $([ -e ${dir}/free ] || echo busy)" in "install busy") exit 100 ;; "update busy") ${failWithLock} ;; esac`,
     )
 
     const calls = run().flatMap((line) => /^(apt-get \w+|sleep)/.exec(line)?.[0] ?? [])
+
     expect(calls).toEqual([
       'apt-get install',
       'apt-get update',
@@ -93,11 +95,11 @@ describe('packages on a host in use', () => {
   })
 
   it('enables services again after a run that was killed during apt', () => {
-    program('apt-get', 'kill -9 $PPID')
+    stubCommand('apt-get', 'kill -9 $PPID')
     expect(run().at(-1)).toMatch(/^apt-get/)
 
-    program('keepalived')
-    program('socat')
+    stubCommand('keepalived')
+    stubCommand('socat')
     expect(run()).toEqual([
       'dpkg --configure -a',
       'systemctl unmask --quiet keepalived.service',

@@ -15,7 +15,7 @@ import { newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()
 
-it('a cluster knows the programs of its version and of the one before, also on its hosts', async () => {
+it('a cluster records the binary digests of its current and previous version, also on its hosts', async () => {
   const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await openPki(state.pki)
@@ -29,21 +29,20 @@ it('a cluster knows the programs of its version and of the one before, also on i
     kubernetesDigest,
   })
 
-  const onHost = async (path: string) =>
+  const readHostDigests = async (path: string) =>
     JSON.parse(await fleet.machine('cp-1').read(path)).kubernetesDigests
 
   const apply = async (version: string, digest?: string) => {
     await recordIntended(change(version, digest))
     await recordApplied(change(version, digest))
-    return onHost(appliedPath)
+    return readHostDigests(appliedPath)
   }
 
   await recordIntended(change('v1.35.1'))
   await recordIntended(change('v1.35.1', 'a'))
-  expect([await readRecordedDigest(state, 'v1.35.1'), await onHost(intendedPath)]).toEqual([
-    'a',
-    { 'v1.35.1': 'a' },
-  ])
+  expect([await readRecordedDigest(state, 'v1.35.1'), await readHostDigests(intendedPath)]).toEqual(
+    ['a', { 'v1.35.1': 'a' }],
+  )
   expect(await apply('v1.35.1', 'a')).toEqual({ 'v1.35.1': 'a' })
 
   const { generation } = await readApplied(state)

@@ -33,8 +33,10 @@ const install = guestScript('install/remember-host.sh', {
 const remove = renderClusterRemovalScript(['ours'])
 const restore = packageScript('leave/restore-host.sh')
 
-/** Programs that would change this computer. Running services are files in /run/active. */
-const programs: Record<string, string> = {
+/**
+ * Stubs for commands that would change this computer. Running services are files in /run/active.
+ */
+const commandStubs: Record<string, string> = {
   systemctl: `verb=$1; shift
 case $verb in
   is-active) for unit; do :; done; [ -e "/run/active/$unit" ] ;;
@@ -49,24 +51,24 @@ esac`,
   ip: '',
 }
 
-/** kubelet writes it, so that it can end pods before a reboot. */
-const delays = 'etc/systemd/logind.conf.d/99-kubelet.conf'
+/** kubelet writes it, so that it can terminate pods before a reboot. */
+const logindConfig = 'etc/systemd/logind.conf.d/99-kubelet.conf'
 const unit = (text: string): string => `[Service]\nExecStart=/usr/local/bin/${text}\n`
 
-/** Runs the scripts for real, with scratch directories in the place of those that they change. */
+/** Runs the scripts for real, with scratch directories mounted over those that they change. */
 describe.runIf(mayMount())('a host that a cluster leaves', () => {
   let dir = ''
   const directories = ['etc', 'var/lib', 'usr/local', 'opt', 'run']
-  const at = (path: string): string => join(dir, path)
+  const scratchPath = (path: string): string => join(dir, path)
 
   const write = (path: string, text: string, mode = 0o644): void => {
-    mkdirSync(dirname(at(path)), { recursive: true })
-    writeFileSync(at(path), text)
-    chmodSync(at(path), mode)
+    mkdirSync(dirname(scratchPath(path)), { recursive: true })
+    writeFileSync(scratchPath(path), text)
+    chmodSync(scratchPath(path), mode)
   }
 
   const read = (path: string): string | undefined =>
-    existsSync(at(path)) ? readFileSync(at(path), 'utf8') : undefined
+    existsSync(scratchPath(path)) ? readFileSync(scratchPath(path), 'utf8') : undefined
 
   const run = (script: string): number => {
     // This computer can have a containerd, too.
@@ -74,7 +76,7 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       ...directories.map((directory) => `mount --bind ${dir}/${directory} /${directory}`),
       'mount --bind /dev/null /usr/bin/containerd 2>&1',
     ].join('\n')
-    writeFileSync(at('script'), script)
+    writeFileSync(scratchPath('script'), script)
 
     const text = `exec 3<${dir}/script\n${mounts}\nexport PATH=/run/bin:$PATH\numask 027\nsh /dev/fd/3; exit $?`
     try {
@@ -107,7 +109,7 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
   const joinCluster = (): void => {
     expect(run(install)).toBe(0)
 
-    write('etc/quorate/cluster', 'CA ours\nname prod\n')
+    write('etc/quorate/cluster', 'authority ours\nname prod\n')
     write(
       'etc/hosts',
       `${read('etc/hosts')}# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n`,
@@ -123,19 +125,19 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write('run/active/containerd.service', '')
     write('var/lib/containerd/content', 'images')
     write('etc/kubernetes/pki/ca.key', 'secret')
-    if (!read(delays)) write(delays, 'of kubelet')
+    if (!read(logindConfig)) write(logindConfig, 'of kubelet')
 
     write('var/lib/quorate/stamps/bundle', 'x')
   }
 
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-leave-'))
-    for (const directory of directories) mkdirSync(at(directory), { recursive: true })
+    for (const directory of directories) mkdirSync(scratchPath(directory), { recursive: true })
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
     write('etc/hosts', '127.0.0.1 localhost\n')
     write('run/namespaces', 'k8s.io\n')
     write('run/changed', '')
-    for (const [name, text] of Object.entries(programs)) {
+    for (const [name, text] of Object.entries(commandStubs)) {
       write(`run/bin/${name}`, `#!/bin/sh\n${text}\n`, 0o755)
     }
   })
@@ -151,6 +153,7 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     for (const name of ['backup-authorities', 'proven-backup', 'newest-backup']) {
       write(`var/lib/quorate/${name}`, 'x')
     }
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
 
     for (const path of [
@@ -162,29 +165,29 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'var/lib/containerd',
       'usr/local/bin/kubectl',
     ]) {
-      expect(existsSync(at(path)), path).toBe(false)
+      expect(existsSync(scratchPath(path)), path).toBe(false)
     }
 
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
   })
 
-  it("of an adopted cluster keeps its owner's programs and configuration, no key, and starts no previous keepalived", () => {
-    const owners = [
+  it("of an adopted cluster keeps the user's binaries and configuration, no key, and starts no previous keepalived", () => {
+    const userFiles = [
       'usr/local/bin/runc',
       'etc/kubernetes/audit-policy.yaml',
       'etc/kubernetes/manifests/own.yaml',
     ]
 
-    const ofCluster = [
+    const clusterFiles = [
       'etc/kubernetes/pki/sa.key',
       'etc/kubernetes/super-admin.conf',
       'etc/kubernetes/manifests/etcd.yaml',
     ]
 
-    for (const path of [...owners, ...ofCluster]) write(path, 'of the owner')
-    const folder = '/var/lib/quorate/set-aside/1'
+    for (const path of [...userFiles, ...clusterFiles]) write(path, 'of the owner')
+    const asideDirectory = '/var/lib/quorate/set-aside/1'
     const parameters = {
-      folder,
+      folder: asideDirectory,
       paths: '/etc/kubernetes',
       recorded: '',
       records: '/none',
@@ -202,14 +205,14 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     expect([run(remove), run(restore)]).toEqual([0, 0])
 
     for (const path of [
-      ...owners,
+      ...userFiles,
       'var/lib/quorate/before-takeover/etc/kubernetes/manifests/etcd.yaml',
     ]) {
       expect(read(path), path).toBe('of the owner')
     }
 
     for (const path of [
-      ...ofCluster,
+      ...clusterFiles,
       'var/lib/quorate/before-takeover/etc/kubernetes/pki/sa.key',
       'run/active/keepalived.service',
     ]) {
@@ -227,62 +230,65 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
 
     for (const source of Object.keys(mounts)) {
       write(`${source}/rows`, 'acknowledged')
-      mkdirSync(at(`${source}/empty`))
+      mkdirSync(scratchPath(`${source}/empty`))
     }
 
-    const mounting = Object.entries(mounts).map(
+    const mountCommands = Object.entries(mounts).map(
       ([source, target]) => `mkdir -p '${target}' && mount --bind /${source} '${target}'\n`,
     )
-    expect([run(mounting.join('') + remove), run(restore)]).toEqual([0, 0])
+
+    expect([run(mountCommands.join('') + remove), run(restore)]).toEqual([0, 0])
     for (const source of Object.keys(mounts)) {
-      expect(readdirSync(at(source)), source).toEqual(['empty', 'rows'])
+      expect(readdirSync(scratchPath(source)), source).toEqual(['empty', 'rows'])
     }
     for (const path of ['var/lib/kubelet', 'var/lib/containerd/content', 'etc/kubernetes/pki']) {
-      expect(existsSync(at(path)), path).toBe(false)
+      expect(existsSync(scratchPath(path)), path).toBe(false)
     }
   })
 
   it('deletes the data of the cluster on another disk, and keeps links to it', () => {
     write('opt/disk/kubernetes/other.conf', 'of the owner')
     write('opt/disk/kubelet/pods/1/token/mounted', '')
-    mkdirSync(at('opt/disk/containerd'))
-    symlinkSync('../opt/disk/kubernetes', at('etc/kubernetes'))
+    mkdirSync(scratchPath('opt/disk/containerd'))
+    symlinkSync('../opt/disk/kubernetes', scratchPath('etc/kubernetes'))
     for (const name of ['kubelet', 'containerd']) {
-      symlinkSync(`../../opt/disk/${name}`, at(`var/lib/${name}`))
+      symlinkSync(`../../opt/disk/${name}`, scratchPath(`var/lib/${name}`))
     }
     joinCluster()
 
-    const mounted = '/opt/disk/kubelet/pods/1/token'
+    const mountPoint = '/opt/disk/kubelet/pods/1/token'
     expect(
-      run(`mount -t tmpfs pod ${mounted}\n${remove}\ngrep ${mounted} /proc/mounts > /run/left`),
+      run(
+        `mount -t tmpfs pod ${mountPoint}\n${remove}\ngrep ${mountPoint} /proc/mounts > /run/left`,
+      ),
     ).toBe(1)
     expect([read('run/left'), run(restore)]).toEqual(['', 0])
-    expect(readdirSync(at('opt/disk'), { recursive: true }).sort()).toEqual([
+    expect(readdirSync(scratchPath('opt/disk'), { recursive: true }).sort()).toEqual([
       'containerd',
       'kubelet',
       'kubernetes',
       'kubernetes/other.conf',
     ])
     for (const link of ['etc/kubernetes', 'var/lib/kubelet', 'var/lib/containerd']) {
-      expect(existsSync(at(link)), link).toBe(true)
+      expect(existsSync(scratchPath(link)), link).toBe(true)
     }
   })
 
   it('keeps the keys of all clusters and backups, if it is the computer of their operator', () => {
-    const kept = ['backup-key.txt', 'clusters/prod/pki/ca.key', 'labs/demo/lab.json'].map(
+    const operatorFiles = ['backup-key.txt', 'clusters/prod/pki/ca.key', 'labs/demo/lab.json'].map(
       (name) => `var/lib/quorate/${name}`,
     )
-    for (const path of kept) write(path, 'x')
+    for (const path of operatorFiles) write(path, 'x')
     joinCluster()
 
     expect([run(remove), run(restore)]).toEqual([0, 0])
-    for (const path of kept) expect(read(path), path).toBe('x')
-    expect(existsSync(at('var/lib/quorate/stamps'))).toBe(false)
+    for (const path of operatorFiles) expect(read(path), path).toBe('x')
+    expect(existsSync(scratchPath('var/lib/quorate/stamps'))).toBe(false)
   })
 
-  it('keeps an etcd, containers and kubeconfigs of its owner', () => {
+  it('keeps an etcd, containers and kubeconfigs of the user', () => {
     write('etc/kubernetes/other.conf', 'x')
-    write(delays, 'of another kubelet')
+    write(logindConfig, 'of another kubelet')
     joinCluster()
     write('etc/systemd/system/etcd.service', unit('etcd'))
 
@@ -296,6 +302,7 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     }
 
     write('run/namespaces', 'k8s.io\nmoby\n')
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
 
     for (const path of [
@@ -312,15 +319,15 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'x',
       undefined,
     ])
-    expect(read(delays)).toBe('of another kubelet')
+    expect(read(logindConfig)).toBe('of another kubelet')
   })
 
-  /** Runs the script with a program that kills it when it is called with this word. */
-  const runUntil = (script: string, name: string, word: string): void => {
+  /** Runs the script, and kills it when it calls the command `name` with this argument. */
+  const runUntil = (script: string, name: string, argument: string): void => {
     const text = read(`run/bin/${name}`) ?? `#!/bin/sh\nexec /usr/bin/${name} "$@"`
     write(
       `run/bin/${name}`,
-      text.replace('#!/bin/sh', `#!/bin/sh\ncase "$*" in *"${word}"*) kill -9 $PPID ;; esac`),
+      text.replace('#!/bin/sh', `#!/bin/sh\ncase "$*" in *"${argument}"*) kill -9 $PPID ;; esac`),
       0o755,
     )
 
@@ -336,8 +343,8 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     ['files are restored', restore, 'systemctl', 'daemon-reload'],
     ['the record is deleted', restore, 'rmdir', '/var/lib/quorate'],
   ])(
-    'has its previous programs and services, even if a run ends when %s',
-    (_, script, name, word) => {
+    'has its previous binaries and services, even if a run is killed when %s',
+    (_, script, name, argument) => {
       write('usr/local/bin/kubectl', 'of the owner')
       write('etc/systemd/system/containerd.service', unit('containerd'))
       write('etc/containerd/config.toml', 'of the owner')
@@ -349,30 +356,31 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       write('etc/systemd/system/containerd.service.before-quorate', unit('containerd'))
       joinCluster()
       if (script === restore) expect(run(remove)).toBe(0)
-      runUntil(script, name, word)
+      runUntil(script, name, argument)
 
       // As in src/operate/commands/leave.ts.
-      if (existsSync(at('var/lib/quorate/before'))) {
+      if (existsSync(scratchPath('var/lib/quorate/before'))) {
         expect([run(remove), run(restore)]).toEqual([0, 0])
       }
+
       expect(read('usr/local/bin/kubectl')).toBe('of the owner')
       expect(read('etc/systemd/system/containerd.service')).toBe(unit('containerd'))
       expect([read('etc/containerd/config.toml'), read('etc/containerd/quorate.toml')]).toEqual([
         'of the owner',
         undefined,
       ])
-      expect(existsSync(at('run/active/containerd.service'))).toBe(true)
-      expect(existsSync(at('var/lib/containerd/content'))).toBe(true)
+      expect(existsSync(scratchPath('run/active/containerd.service'))).toBe(true)
+      expect(existsSync(scratchPath('var/lib/containerd/content'))).toBe(true)
     },
   )
 
   it.each([
     [
-      'starts containers of Docker again that containerd 1 cannot take over, also after an interruption',
+      'restarts Docker containers that containerd 1 cannot take over, also after an interruption',
       '1.7.24',
       'stop web\nrestart web\n',
     ],
-    ['does not stop containers of Docker that containerd 2 can take over', 'v2.1.5', undefined],
+    ['does not stop Docker containers that containerd 2 can take over', 'v2.1.5', undefined],
   ])('%s', (_, version, calls) => {
     write(
       'usr/local/bin/containerd',
@@ -390,30 +398,31 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     const docker = `case $1 in ps|inspect) echo web ;; stop) rm -r /${task} ;; esac\ncase $1 in stop|restart) echo "$*" >> /run/docker ;; esac`
     write('run/bin/docker', `#!/bin/sh\n${docker}\n`, 0o755)
     runUntil(remove, 'systemctl', 'stop containerd.service')
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
     expect(read('run/docker')).toBe(calls)
-    // It contains the path of a deleted program.
+    // It contains the path of a deleted binary.
     expect(read(`${task}/shim-binary-path`)).toBe(undefined)
   })
 
   it.each([
     ['restores a service that quorate replaced', '# Written by quorate\n', true],
-    ['does not start a service that its owner has retired since', 'of the owner\n', false],
-  ])('%s', (_, config, runs) => {
+    ['does not start a service that the user has retired since', 'of the owner\n', false],
+  ])('%s', (_, config, isRunning) => {
     write('etc/systemd/system/haproxy.service', unit('haproxy'))
     write('run/active/haproxy.service', '')
     joinCluster()
     write('etc/haproxy/haproxy.cfg', config)
-    rmSync(at('run/active/haproxy.service'))
+    rmSync(scratchPath('run/active/haproxy.service'))
 
     expect([run(remove), run(restore)]).toEqual([0, 0])
-    expect(existsSync(at('run/active/haproxy.service'))).toBe(runs)
+    expect(existsSync(scratchPath('run/active/haproxy.service'))).toBe(isRunning)
   })
 
   it.each([
     ['stops forwarding packets, as before', '', '', '0'],
     [
-      'forwards packets if a file that its owner has written since says so',
+      'forwards packets if a file that the user has written since says so',
       'net.ipv4.ip_forward = 1',
       '',
       '1',
@@ -439,19 +448,19 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     expect(read('run/forwards')).toBe(`${forwards}\n`)
   })
 
-  it('keeps its host names if the disk is full, and the mode of their file', () => {
+  it('keeps the content of /etc/hosts if the disk is full, and its mode', () => {
     joinCluster()
-    const full = read('etc/hosts')
+    const originalHosts = read('etc/hosts')
     expect(run(remove)).toBe(0)
 
     write('run/bin/sed', '#!/bin/sh\nhead -c 9 /etc/hosts; exit 4', 0o755)
     expect(run(restore)).toBe(1)
-    expect(read('etc/hosts')).toBe(full)
+    expect(read('etc/hosts')).toBe(originalHosts)
 
-    rmSync(at('run/bin/sed'))
+    rmSync(scratchPath('run/bin/sed'))
     expect(run(restore)).toBe(0)
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
-    expect(statSync(at('etc/hosts')).mode & 0o777).toBe(0o644)
+    expect(statSync(scratchPath('etc/hosts')).mode & 0o777).toBe(0o644)
   })
 
   describe('with Pacemaker', () => {
@@ -461,10 +470,10 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'var/lib/pacemaker/cib/cib.xml',
     ]
 
-    const ours = '# Written by quorate\n  cluster_name: quorate-prod\n'
-    const running = ['corosync', 'pacemaker'].map((name) => `run/active/${name}.service`)
+    const quorateConfig = '# Written by quorate\n  cluster_name: quorate-prod\n'
+    const activeUnits = ['corosync', 'pacemaker'].map((name) => `run/active/${name}.service`)
 
-    const find = (): string | undefined => {
+    const detectOtherUse = (): string | undefined => {
       expect(run(`(\n${guestScript('virtual-ip/pacemaker/other-use.sh')}) > /run/found`)).toBe(0)
       return read('run/found')?.trim()
     }
@@ -503,54 +512,58 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       ['in use with a key on a new host', { [key]: 'x' }, /^other-use .*authkey/],
       [
         'part of the cluster, even with further resources',
-        { [config]: ours, [cib]: '<primitive id="db"/>' },
+        { [config]: quorateConfig, [cib]: '<primitive id="db"/>' },
         /^$/,
       ],
       [
         'part of the cluster after an edit',
-        { [config]: 'cluster_name: quorate-prod', [`var/lib/quorate/written/${config}`]: ours },
+        {
+          [config]: 'cluster_name: quorate-prod',
+          [`var/lib/quorate/written/${config}`]: quorateConfig,
+        },
         /^$/,
       ],
       [
         'in use with another cluster name',
-        { [config]: 'cluster_name: db', [`var/lib/quorate/written/${config}`]: ours },
+        { [config]: 'cluster_name: db', [`var/lib/quorate/written/${config}`]: quorateConfig },
         /^other-use/,
       ],
     ])('is %s', (_, files, output) => {
       for (const [path, text] of Object.entries(files)) write(path, text)
-      expect(find()).toMatch(output)
+      expect(detectOtherUse()).toMatch(output)
     })
 
     it('loses key and CIB, and gets the idle cluster of Debian back', () => {
       write(cib, 'of one node')
-      for (const path of running) write(path, '')
+      for (const path of activeUnits) write(path, '')
       for (const name of ['corosync', 'pacemaker']) {
         write(`etc/systemd/system/${name}.service`, unit(name))
       }
       joinCluster()
 
       expect(run(guestScript('virtual-ip/pacemaker/free.sh'))).toBe(0)
-      expect(find()).toBe('')
+      expect(detectOtherUse()).toBe('')
 
       write(`${config}.before-quorate`, 'of Debian')
-      for (const path of [config, key, cib, ...running]) write(path, ours)
+      for (const path of [config, key, cib, ...activeUnits]) write(path, quorateConfig)
       expect([run(remove), run(restore)]).toEqual([0, 0])
       expect([config, key, cib].map(read)).toEqual(['of Debian', undefined, 'of one node'])
-      for (const path of running) expect(read(path), path).toBe('')
+      for (const path of activeUnits) expect(read(path), path).toBe('')
     })
 
-    it('keeps the cluster of its owner, also one that replaced ours', () => {
+    it('keeps the cluster of the user, also one that replaced ours', () => {
       joinCluster()
-      write(`var/lib/quorate/written/${config}`, ours)
-      for (const path of [config, key, cib, ...running]) write(path, 'of the owner')
+      write(`var/lib/quorate/written/${config}`, quorateConfig)
+      for (const path of [config, key, cib, ...activeUnits]) write(path, 'of the owner')
+
       expect([run(remove), run(restore)]).toEqual([0, 0])
-      for (const path of [config, key, cib, ...running]) {
+      for (const path of [config, key, cib, ...activeUnits]) {
         expect(read(path), path).toBe('of the owner')
       }
     })
   })
 
-  it('keeps packages that its owner uses', () => {
+  it('keeps packages that the user uses', () => {
     joinCluster()
     const packages = ['haproxy', 'keepalived', 'nginx', 'nftables'].map(
       (name) => `${name}.service ${name}\n`,

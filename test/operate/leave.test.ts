@@ -36,9 +36,11 @@ it('keeps the state of a cluster until each host was restored or is gone for goo
     errors: [{}, { problem: { code: 'Q4225', data: { gone: 'cp-1' } } }],
   })
   expect(existsSync(dir)).toBe(true)
+
   await expect(leave(file, { ...options, gone: ['cp-9'] })).rejects.toMatchObject({
     problem: { code: 'Q4030' },
   })
+
   expect(await leave(file, { ...options, gone: ['cp-1'] })).toMatchObject({ removed: [] })
   expect(existsSync(dir)).toBe(false)
 })
@@ -69,21 +71,21 @@ it('also leaves hosts that only an unfinished change has added, and those that a
 
   await writeIntended(state, { ...change, generation: 2, cluster })
 
-  const hosts = async (word: string): Promise<string[]> =>
-    (await planLeave(word, { ...startRun(), signal: new AbortController().signal })).hosts.map(
-      (host) => host.machine,
-    )
+  const listHosts = async (clusterRef: string): Promise<string[]> =>
+    (
+      await planLeave(clusterRef, { ...startRun(), signal: new AbortController().signal })
+    ).hosts.map((host) => host.machine)
 
   const names = cluster.machines.map((machine) => machine.name)
-  expect(await hosts('prod')).toEqual(names)
+  expect(await listHosts('prod')).toEqual(names)
 
-  const w1 = cluster.machines.find((machine) => machine.name === 'w-1')?.address ?? ''
+  const workerAddress = cluster.machines.find((machine) => machine.name === 'w-1')?.address ?? ''
   const file = join(root, 'prod.yaml')
-  writeFileSync(file, text.replace(`${w1},`, '10.99.0.91,'))
-  expect(await hosts(file)).toEqual([...names, `w-1@${w1}`])
+  writeFileSync(file, text.replace(`${workerAddress},`, '10.99.0.91,'))
+  expect(await listHosts(file)).toEqual([...names, `w-1@${workerAddress}`])
 })
 
-it('says first which hosts restart containers of Docker', async () => {
+it('shows in the plan which hosts restart Docker containers', async () => {
   const file = join(root, 'prod.yaml')
   const text = renderInitialClusterFile({
     name: 'prod',
@@ -94,7 +96,8 @@ it('says first which hosts restart containers of Docker', async () => {
   })
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
 
-  const response = 'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo CA own ;; esac'
+  const response =
+    'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo authority own ;; esac'
   writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${response}\n`, { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 

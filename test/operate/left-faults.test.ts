@@ -18,15 +18,15 @@ newStateForEachTest()
 
 const cluster = defaultCluster()
 
-const targetWithFault = (): { target: Target; done: string[] } => {
-  const done: string[] = []
+const targetWithFault = (): { target: Target; actions: string[] } => {
+  const actions: string[] = []
   const fleet = fakeFleet(cluster.machines, (script, { name }) => {
     if (name !== 'cp-2') return undefined
     if (script.startsWith('# guest/faults/undo/find.sh')) {
-      return { stdout: done.includes('reverted') ? '' : 'fault f1 network cut\n' }
+      return { stdout: actions.includes('reverted') ? '' : 'fault f1 network cut\n' }
     }
 
-    if (script.includes('/f1/end.sh')) done.push('reverted')
+    if (script.includes('/f1/end.sh')) actions.push('reverted')
     return undefined
   })
 
@@ -38,11 +38,11 @@ const targetWithFault = (): { target: Target; done: string[] } => {
 
   const state = getStateDir(cluster.name, 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
-  return { target: { cluster, fleet, provider: createLabProvider(cluster, lab), state }, done }
+  return { target: { cluster, fleet, provider: createLabProvider(cluster, lab), state }, actions }
 }
 
-it('a change first reverts what a killed drill left', async () => {
-  const { target, done } = targetWithFault()
+it('a change first reverts the faults that a killed drill left behind', async () => {
+  const { target, actions } = targetWithFault()
   await writeApplied(target.state, changeOf(cluster))
 
   const events: Event[] = []
@@ -51,14 +51,14 @@ it('a change first reverts what a killed drill left', async () => {
     signal: new AbortController().signal,
   }
 
-  const work = async (): Promise<void> => void done.push('changed')
+  const work = async (): Promise<void> => void actions.push('changed')
   await runChange(
     { verb: 'apply', intent: { kind: 'apply' }, run: work, getOutcome: () => ({ changed: 1 }) },
     target,
     options,
   )
 
-  expect(done).toEqual(['reverted', 'changed'])
+  expect(actions).toEqual(['reverted', 'changed'])
 
   const notes = events.flatMap((event) => (event.type === 'note' ? [event.text] : []))
   expect(notes).toEqual([expect.stringMatching(/^left by a drill, reverted: cp-2: network cut/)])

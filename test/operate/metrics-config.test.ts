@@ -10,7 +10,7 @@ import { newStateForEachTest, root } from './state-root.js'
 newStateForEachTest()
 
 const exporter = '127.0.0.1:8407'
-const out = (): string => join(root, 'monitoring')
+const getOutputDir = (): string => join(root, 'monitoring')
 
 /**
  * The cluster has no spec.metrics, so nothing connects to it. test/changes/metrics.test.ts reads
@@ -31,18 +31,19 @@ const write = (request: Partial<MetricsConfigRequest>) => {
 
   return metricsConfig(
     file,
-    { out: out(), ...request },
+    { out: getOutputDir(), ...request },
     { emit: () => {}, signal: new AbortController().signal },
   )
 }
 
-const read = (name: string): string => readFileSync(join(out(), name), 'utf8')
+const read = (name: string): string => readFileSync(join(getOutputDir(), name), 'utf8')
 
 describe('quorate metrics config', () => {
   it('scrapes only the exporter of a cluster without spec.metrics, and replaces its own files', async () => {
     await write({ exporter: '[::1]:1' })
     await write({ exporter, runbookUrl: 'https://docs.example/codes.md' })
-    expect(readdirSync(out()).sort()).toEqual(['prometheus.yml', 'quorate-rules.yml'])
+
+    expect(readdirSync(getOutputDir()).sort()).toEqual(['prometheus.yml', 'quorate-rules.yml'])
     expect(parse(read('prometheus.yml')).scrape_configs).toMatchObject([
       {
         static_configs: [
@@ -66,23 +67,24 @@ describe('quorate metrics config', () => {
     [{ exporter, runbookUrl: 'https://docs.example/{{.}}' }, 'invalid-usage'],
   ] as const)('writes nothing for %o', async (request, name) => {
     await expect(write(request)).rejects.toMatchObject({ problem: { code: problemCodes[name] } })
-    expect(existsSync(out())).toBe(false)
+    expect(existsSync(getOutputDir())).toBe(false)
   })
 
   it("leaves somebody else's prometheus.yml alone", async () => {
-    mkdirSync(out())
-    writeFileSync(join(out(), 'prometheus.yml'), 'global: {}\n')
+    mkdirSync(getOutputDir())
+    writeFileSync(join(getOutputDir(), 'prometheus.yml'), 'global: {}\n')
+
     await expect(write({ exporter })).rejects.toMatchObject({
       problem: { code: problemCodes['prometheus-config-exists'] },
     })
-    expect([readdirSync(out()), read('prometheus.yml')]).toEqual([
+    expect([readdirSync(getOutputDir()), read('prometheus.yml')]).toEqual([
       ['prometheus.yml'],
       'global: {}\n',
     ])
   })
 
   it('names a directory that it cannot create', async () => {
-    writeFileSync(out(), '')
+    writeFileSync(getOutputDir(), '')
     await expect(write({ exporter })).rejects.toMatchObject({
       problem: { code: problemCodes['file-access-failed'] },
     })

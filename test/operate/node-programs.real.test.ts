@@ -7,18 +7,19 @@ import { validateNodeComponents } from '../../src/operate/reconcile/validation/n
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 
-const pathOf = (program: string): string => join(dirname(apiServerBinary() ?? '/none'), program)
+const getBinaryPath = (binary: string): string =>
+  join(dirname(apiServerBinary() ?? '/none'), binary)
 
-const rejected = async (spec: object, ofWorker?: object): Promise<string[]> => {
+const listRejections = async (spec: object, workerKubelet?: object): Promise<string[]> => {
   const machines = stacked().machines.map((machine) =>
-    machine.name === 'w-1' && ofWorker ? { ...machine, kubelet: ofWorker } : machine,
+    machine.name === 'w-1' && workerKubelet ? { ...machine, kubelet: workerKubelet } : machine,
   )
 
   const findings = await validateNodeComponents(
     { ...stacked(), ...spec, machines },
-    (program, args, more) =>
-      localScratchRunner({ [program]: pathOf(program) })((place) =>
-        place.run(program, args, { ...more, allowFailure: true }),
+    (binary, args, options) =>
+      localScratchRunner({ [binary]: getBinaryPath(binary) })((runner) =>
+        runner.run(binary, args, { ...options, allowFailure: true }),
       ),
   )
 
@@ -28,7 +29,7 @@ const rejected = async (spec: object, ofWorker?: object): Promise<string[]> => {
   )
 }
 
-describe.skipIf(!existsSync(pathOf('kubelet')))('the real kubelet and kube-proxy', () => {
+describe.skipIf(!existsSync(getBinaryPath('kubelet')))('the real kubelet and kube-proxy', () => {
   it('accept correct settings', async () => {
     const kubelet = {
       config: { maxPods: 200, systemReserved: { memory: '256Mi' }, logging: { format: 'json' } },
@@ -42,23 +43,23 @@ describe.skipIf(!existsSync(pathOf('kubelet')))('the real kubelet and kube-proxy
     }
 
     expect(
-      await rejected(spec, { config: { evictionHard: { 'memory.available': '1Gi' } } }),
+      await listRejections(spec, { config: { evictionHard: { 'memory.available': '1Gi' } } }),
     ).toEqual([])
   })
 
-  it('name each unknown field once, where the file has it', async () => {
+  it('report each unknown field once, with its path in the cluster file', async () => {
     const spec = {
       kubelet: { config: { maxpods: 3 } },
       kubeProxy: { config: { nftables: { sync: '1s' } } },
     }
 
-    expect(await rejected(spec, { config: { authentication: { webhook: { on: true } } } })).toEqual(
-      [
-        'spec.kubelet.config.maxpods: unknown field maxpods',
-        'spec.machines[].kubelet.config.authentication.webhook.on: unknown field authentication.webhook.on',
-        'spec.kubeProxy.config.nftables.sync: unknown field nftables.sync',
-      ],
-    )
+    expect(
+      await listRejections(spec, { config: { authentication: { webhook: { on: true } } } }),
+    ).toEqual([
+      'spec.kubelet.config.maxpods: unknown field maxpods',
+      'spec.machines[].kubelet.config.authentication.webhook.on: unknown field authentication.webhook.on',
+      'spec.kubeProxy.config.nftables.sync: unknown field nftables.sync',
+    ])
   })
 
   it.each([
@@ -78,11 +79,13 @@ describe.skipIf(!existsSync(pathOf('kubelet')))('the real kubelet and kube-proxy
       'config.imageGCHighThresholdPercent: imageGCHighThresholdPercent',
     ],
   ])('refuse %j', async (kubelet, output) => {
-    expect(await rejected({ kubelet })).toEqual([expect.stringContaining(`spec.kubelet.${output}`)])
+    expect(await listRejections({ kubelet })).toEqual([
+      expect.stringContaining(`spec.kubelet.${output}`),
+    ])
   })
 
   it('refuse a value for kube-proxy', async () => {
-    expect(await rejected({ kubeProxy: { config: { metricsBindAddress: 'all' } } })).toEqual([
+    expect(await listRejections({ kubeProxy: { config: { metricsBindAddress: 'all' } } })).toEqual([
       expect.stringMatching(/^spec.kubeProxy.config.metricsBindAddress: .*Invalid value/),
     ])
   })

@@ -30,6 +30,7 @@ afterEach(() => {
 it('an observed cluster is found by its name, with its credentials and without CAs', async () => {
   const session = await openReadOnlySession(await findRunningTarget('shop', options.emit), options)
   await session.close()
+
   expect(session).toMatchObject({ cluster, credentials, pki: undefined })
   expect([...session.connections.apiServers.keys()]).toEqual(['cp-1', 'cp-2', 'cp-3'])
   expect(statSync(session.state.observed).mode & 0o777).toBe(0o600)
@@ -37,10 +38,16 @@ it('an observed cluster is found by its name, with its credentials and without C
 
 it('refuses changes, and names the command that takes it over', async () => {
   const work = vi.fn(async () => {})
-  const locked = (verb: string) =>
-    withLocalLocks(verb, [{ cluster, state: { providerName: 'hosts' } }], options, work, () => ({
-      changed: 0,
-    }))
+  const runWithLocks = (commandName: string) =>
+    withLocalLocks(
+      commandName,
+      [{ cluster, state: { providerName: 'hosts' } }],
+      options,
+      work,
+      () => ({
+        changed: 0,
+      }),
+    )
 
   for (const command of [
     () => apply('shop', options),
@@ -48,7 +55,7 @@ it('refuses changes, and names the command that takes it over', async () => {
     () => planRotation('shop', undefined, options),
     () => prepareRemove('shop', ['w-1']),
     () => prepareMove('shop', 'w-1', '10.0.0.9'),
-    () => locked('etcd defrag'),
+    () => runWithLocks('etcd defrag'),
   ]) {
     await expect(command()).rejects.toMatchObject({
       problem: { code: 'Q8301', data: { host: 'admin@cp-1' } },
@@ -57,7 +64,7 @@ it('refuses changes, and names the command that takes it over', async () => {
 
   expect(work).not.toHaveBeenCalled()
 
-  await locked('drill')
+  await runWithLocks('drill')
   expect(work).toHaveBeenCalled()
 })
 
@@ -75,5 +82,6 @@ it('is forgotten with its credentials, but not after a takeover', async () => {
 it('does not read the record of a later format', async () => {
   const state = getStateDir('shop', 'hosts')
   writeFileSync(state.observed, readFileSync(state.observed, 'utf8').replace('"v": 1', '"v": 2'))
+
   await expect(readObserved(state)).rejects.toMatchObject({ problem: { code: 'Q4053' } })
 })

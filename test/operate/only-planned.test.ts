@@ -10,8 +10,8 @@ import { planSteps, runSteps } from '../../src/run/runner.js'
 import { fakeWorld } from './fake-world.js'
 
 /**
- * Steps that each need some earlier ones. One that runs can make later ones necessary, and so can
- * somebody else after the plan.
+ * Steps that each depend on some earlier ones. A step that runs can make later ones necessary, and
+ * so can drift after planning.
  */
 const graphs = fc.array(
   fc.record({
@@ -23,22 +23,23 @@ const graphs = fc.array(
   { minLength: 1, maxLength: 12, size: 'max' },
 )
 
-const performedAfter = async (graph) => {
-  const open = new Set(graph.flatMap(({ isOpen }, i) => (isOpen ? [i] : [])))
-  const performed = []
+const planAndRun = async (graph) => {
+  const pendingSteps = new Set(graph.flatMap(({ isOpen }, i) => (isOpen ? [i] : [])))
+  const performedIds = []
   const steps = graph.map(({ needs, opens }, i) => ({
     id: `step/${i}`,
     needs: i === 0 ? [] : needs.map((need) => `step/${need % i}`),
     lane: 'any',
-    observe: async () => (open.has(i) ? { state: 'todo', reason: 'open' } : { state: 'done' }),
+    observe: async () =>
+      pendingSteps.has(i) ? { state: 'todo', reason: 'open' } : { state: 'done' },
     run: async () => {
-      performed.push(`step/${i}`)
-      open.add(i + 1 + (opens % 3))
+      performedIds.push(`step/${i}`)
+      pendingSteps.add(i + 1 + (opens % 3))
     },
   }))
 
   const plan = { steps: withConsequences(await planSteps(steps), []) }
-  for (const [i, { drifts }] of graph.entries()) if (drifts === 0) open.add(i)
+  for (const [i, { drifts }] of graph.entries()) if (drifts === 0) pendingSteps.add(i)
 
   const { results } = await runSteps(
     blockUnplannedSteps(steps, plan, { everyMs: 1, withinMs: 0 }),
@@ -48,18 +49,22 @@ const performedAfter = async (graph) => {
     },
   )
 
-  return { named: plan.steps.filter(mayRun).map(({ id }) => id), performed, results }
+  return {
+    plannedIds: plan.steps.filter(mayRun).map(({ id }) => id),
+    performed: performedIds,
+    results,
+  }
 }
 
 it('no run performs a step that its plan does not name, whatever has changed since, and it says which it has left out', async () => {
-  let blocked = 0
+  let blockedCount = 0
   const property = fc.asyncProperty(graphs, async (graph) => {
-    const { named, performed, results } = await performedAfter(graph)
-    expect(named).toEqual(expect.arrayContaining(performed))
+    const { plannedIds, performed: performedIds, results } = await planAndRun(graph)
+    expect(plannedIds).toEqual(expect.arrayContaining(performedIds))
 
     for (const { step, problem } of results.filter(({ outcome }) => outcome === 'blocked')) {
-      blocked++
-      expect([named.includes(step), problem.code, problem.data.step]).toEqual([
+      blockedCount++
+      expect([plannedIds.includes(step), problem.code, problem.data.step]).toEqual([
         false,
         problemCodes['plan-outdated'],
         step,
@@ -68,10 +73,10 @@ it('no run performs a step that its plan does not name, whatever has changed sin
   })
 
   await fc.assert(property, { numRuns: 300 })
-  expect(blocked).toBeGreaterThan(0)
+  expect(blockedCount).toBeGreaterThan(0)
 })
 
-it('a step that looks open only for a moment is not blocked', async () => {
+it('a step that appears pending only for a moment is not blocked', async () => {
   const responses = [{ state: 'todo', reason: 'the API responds too slowly' }, { state: 'done' }]
   const [step] = blockUnplannedSteps(
     [{ id: 'a', observe: async () => responses.shift() }],
@@ -82,7 +87,7 @@ it('a step that looks open only for a moment is not blocked', async () => {
   expect(await step.observe()).toEqual({ state: 'done' })
 })
 
-it('a plan shows a step as open if it always follows an open one, and as conditional if it only waits for one', () => {
+it('a plan shows a step as pending if it always follows a pending one, and as conditional if it only waits for one', () => {
   const step = (id, state, ...needs) => ({ id, title: `title of ${id}`, state, needs })
   const steps = [
     step('drain', 'todo'),
@@ -121,24 +126,24 @@ it('the plan of the real phases names every step that repairs damaged machines',
   let repairs = 0
   try {
     await runTree(await world.session(), world.tree)
-    const property = fc.asyncProperty(damages, async (lost) => {
+    const property = fc.asyncProperty(damages, async (lostFiles) => {
       const { fleet } = await world.session(true)
-      for (const { machine, file } of lost) {
+      for (const { machine, file } of lostFiles) {
         const { files } = fleet.machine(machine.name)
-        // Lost data of etcd is no case for a repair.
+        // A repair does not cover lost etcd data.
         const paths = [...files.keys()].filter((path) => !path.includes('etcd-member'))
         files.delete(paths[file % paths.length])
       }
 
       const plan = await planTree(await world.session(true), world.tree)
       const { results } = await runTree(await world.session(), world.tree)
-      const performed = results.flatMap(({ step, outcome }) =>
+      const performedIds = results.flatMap(({ step, outcome }) =>
         outcome === 'changed' ? [step] : [],
       )
 
-      repairs += performed.length
+      repairs += performedIds.length
       expect(plan.steps.filter(mayRun).map(({ id }) => id)).toEqual(
-        expect.arrayContaining(performed),
+        expect.arrayContaining(performedIds),
       )
     })
 

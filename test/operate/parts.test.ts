@@ -29,7 +29,7 @@ const separate: Cluster = {
 }
 
 /** The clusters that a change from `running` to `desired` passes through. */
-const passes = async (
+const splitIntoClusters = async (
   running: Cluster,
   desired: Cluster,
   record: object = {},
@@ -50,70 +50,88 @@ const passes = async (
   return parts.map((part) => part.cluster)
 }
 
-const described = (clusters: readonly Cluster[]): string[] =>
+const describeMembers = (clusters: readonly Cluster[]): string[] =>
   clusters.map(
     (cluster) => `${cluster.etcd.usedFrom ?? ''}: ${etcdMachines(cluster).map(({ name }) => name)}`,
   )
 
-const [onPlanes, onOwn, onBoth] = ['cp-1,cp-2,cp-3', 'e-1,e-2,e-3', 'cp-1,cp-2,cp-3,e-1,e-2,e-3']
+const [stackedMembers, separateMembers, allMembers] = [
+  'cp-1,cp-2,cp-3',
+  'e-1,e-2,e-3',
+  'cp-1,cp-2,cp-3,e-1,e-2,e-3',
+]
 
 it('etcd moves to separate machines: its members join before the API servers use them', async () => {
-  const clusters = await passes(stacked, separate)
-  expect(described(clusters)).toEqual([`stacked: ${onBoth}`, `: ${onOwn}`])
-  expect(described(await passes(clusters[0] ?? stacked, separate))).toEqual([`: ${onOwn}`])
-  expect(described(await passes(clusters[0] ?? stacked, stacked))).toEqual([`: ${onPlanes}`])
+  const clusters = await splitIntoClusters(stacked, separate)
+  expect(describeMembers(clusters)).toEqual([`stacked: ${allMembers}`, `: ${separateMembers}`])
+  expect(describeMembers(await splitIntoClusters(clusters[0] ?? stacked, separate))).toEqual([
+    `: ${separateMembers}`,
+  ])
+  expect(describeMembers(await splitIntoClusters(clusters[0] ?? stacked, stacked))).toEqual([
+    `: ${stackedMembers}`,
+  ])
 })
 
 it('etcd moves back to the control planes: separate members leave when no API server uses them', async () => {
-  const clusters = await passes(separate, stacked)
-  expect(described(clusters)).toEqual([
-    `external-etcd: ${onBoth}`,
-    `stacked: ${onBoth}`,
-    `: ${onPlanes}`,
+  const clusters = await splitIntoClusters(separate, stacked)
+  expect(describeMembers(clusters)).toEqual([
+    `external-etcd: ${allMembers}`,
+    `stacked: ${allMembers}`,
+    `: ${stackedMembers}`,
   ])
-  expect(described(await passes(clusters[0] ?? separate, stacked))).toEqual([
-    `stacked: ${onBoth}`,
-    `: ${onPlanes}`,
+  expect(describeMembers(await splitIntoClusters(clusters[0] ?? separate, stacked))).toEqual([
+    `stacked: ${allMembers}`,
+    `: ${stackedMembers}`,
   ])
-  expect(described(await passes(clusters[1] ?? separate, stacked))).toEqual([`: ${onPlanes}`])
+  expect(describeMembers(await splitIntoClusters(clusters[1] ?? separate, stacked))).toEqual([
+    `: ${stackedMembers}`,
+  ])
 })
 
-it('a move of etcd that was begun is undone: no member leaves while API servers may use it', async () => {
-  const [joined = stacked] = await passes(stacked, separate)
-  const undone = await passes(joined, stacked, { cluster: separate })
-  expect(described(undone)).toEqual([`stacked: ${onBoth}`, `: ${onPlanes}`])
+it('an unfinished etcd move is rolled back: no member leaves while API servers may use it', async () => {
+  const [joined = stacked] = await splitIntoClusters(stacked, separate)
+  const rollback = await splitIntoClusters(joined, stacked, { cluster: separate })
+  expect(describeMembers(rollback)).toEqual([`stacked: ${allMembers}`, `: ${stackedMembers}`])
 
-  // Undoing it was interrupted, too.
-  const again = await passes(joined, stacked, { cluster: undone[0], abandoned: [separate] })
-  expect(described(again)).toEqual([`stacked: ${onBoth}`, `: ${onPlanes}`])
+  // The rollback was interrupted, too.
+  const secondRollback = await splitIntoClusters(joined, stacked, {
+    cluster: rollback[0],
+    abandoned: [separate],
+  })
+  expect(describeMembers(secondRollback)).toEqual([`stacked: ${allMembers}`, `: ${stackedMembers}`])
 })
 
 it('a lost machine does not take part in a move', async () => {
-  const [first] = await passes(separate, stacked, {}, ['e-3'])
-  expect(first?.machines.map((machine) => machine.name)).not.toContain('e-3')
+  const [firstPart] = await splitIntoClusters(separate, stacked, {}, ['e-3'])
+  expect(firstPart?.machines.map((machine) => machine.name)).not.toContain('e-3')
 })
 
 it('only the etcd members change before the API servers use them', async () => {
-  const [first] = await passes(stacked, {
+  const [firstPart] = await splitIntoClusters(stacked, {
     ...separate,
     kubernetesVersion: 'v9.9.9',
     dns: { replicas: 5 },
   })
 
-  expect(first).toMatchObject({ kubernetesVersion: stacked.kubernetesVersion, dns: stacked.dns })
+  expect(firstPart).toMatchObject({
+    kubernetesVersion: stacked.kubernetesVersion,
+    dns: stacked.dns,
+  })
 })
 
 it('an unfinished restore brings the data to all members, so none joins', async () => {
   expect(
-    described(await passes(stacked, separate, { restore: { backup: 'b', stage: 'begin' } })),
-  ).toEqual([`: ${onOwn}`])
+    describeMembers(
+      await splitIntoClusters(stacked, separate, { restore: { backup: 'b', stage: 'begin' } }),
+    ),
+  ).toEqual([`: ${separateMembers}`])
 })
 
 it('the role `balancer` moves: the new load balancers join before others lose it', async () => {
-  const separately = ['lb-1', 'lb-2']
-  const planes = ['cp-1', 'cp-2', 'cp-3']
+  const dedicated = ['lb-1', 'lb-2']
+  const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
-  const on = (names: readonly string[]): Cluster => ({
+  const withBalancersOn = (names: readonly string[]): Cluster => ({
     ...stacked,
     machines: stacked.machines.map((machine) => {
       const others = machine.roles.filter((role) => role !== 'balancer')
@@ -121,31 +139,47 @@ it('the role `balancer` moves: the new load balancers join before others lose it
     }),
   })
 
-  const pass = async (from: readonly string[], to: readonly string[], begun = to) =>
-    (await passes(on(from), on(to), { cluster: on(begun) })).map((cluster) =>
-      balancers(cluster).map(({ name }) => name),
-    )
+  const listBalancersPerPart = async (
+    from: readonly string[],
+    to: readonly string[],
+    unfinished = to,
+  ) =>
+    (
+      await splitIntoClusters(withBalancersOn(from), withBalancersOn(to), {
+        cluster: withBalancersOn(unfinished),
+      })
+    ).map((cluster) => balancers(cluster).map(({ name }) => name))
 
-  expect(await pass(planes, separately)).toEqual([[...separately, ...planes], separately])
-  expect(await pass(separately, planes)).toEqual([[...separately, ...planes], planes])
-  expect(await pass(planes, ['cp-2', 'cp-3'])).toEqual([['cp-2', 'cp-3']])
-  // A move that was begun is undone. The previous load balancers may have stopped.
-  expect(await pass([...separately, ...planes], planes, separately)).toEqual([
-    [...separately, ...planes],
-    planes,
+  expect(await listBalancersPerPart(controlPlanes, dedicated)).toEqual([
+    [...dedicated, ...controlPlanes],
+    dedicated,
   ])
+  expect(await listBalancersPerPart(dedicated, controlPlanes)).toEqual([
+    [...dedicated, ...controlPlanes],
+    controlPlanes,
+  ])
+  expect(await listBalancersPerPart(controlPlanes, ['cp-2', 'cp-3'])).toEqual([['cp-2', 'cp-3']])
+  // An unfinished move is rolled back. The previous load balancers may have stopped.
+  expect(
+    await listBalancersPerPart([...dedicated, ...controlPlanes], controlPlanes, dedicated),
+  ).toEqual([[...dedicated, ...controlPlanes], controlPlanes])
 
   // The previous load balancers leave the cluster.
-  const without = on(planes).machines.filter((machine) => !separately.includes(machine.name))
-  const parts = await passes(on(separately), { ...stacked, machines: without })
+  const remainingMachines = withBalancersOn(controlPlanes).machines.filter(
+    (machine) => !dedicated.includes(machine.name),
+  )
+  const parts = await splitIntoClusters(withBalancersOn(dedicated), {
+    ...stacked,
+    machines: remainingMachines,
+  })
   expect(parts.map((cluster) => balancers(cluster).map(({ name }) => name))).toEqual([
-    [...planes, ...separately],
-    planes,
+    [...controlPlanes, ...dedicated],
+    controlPlanes,
   ])
 })
 
 it('a host that has another name in the file is refused, also if two machines exchange their addresses', async () => {
-  const renamed = (names: Record<string, string>): Cluster => ({
+  const withNames = (names: Record<string, string>): Cluster => ({
     ...stacked,
     machines: stacked.machines.map((machine) => ({
       ...machine,
@@ -153,19 +187,28 @@ it('a host that has another name in the file is refused, also if two machines ex
     })),
   })
 
-  const refused = (name: string, known: string) => ({ code: 'Q4087', data: { name, known } })
-  const [other, exchanged] = [renamed({ 'w-1': 'w-9' }), renamed({ 'w-1': 'w-2', 'w-2': 'w-1' })]
+  const buildRefusal = (name: string, previousName: string) => ({
+    code: 'Q4087',
+    data: { name, known: previousName },
+  })
+  const [withNewName, exchanged] = [
+    withNames({ 'w-1': 'w-9' }),
+    withNames({ 'w-1': 'w-2', 'w-2': 'w-1' }),
+  ]
 
-  const refusals = (cluster: Cluster, begun: Cluster) =>
+  const listRefusals = (cluster: Cluster, unfinished: Cluster) =>
     refuseRenamedHosts({
       cluster,
       applied: changeOf(stacked),
-      intended: changeOf(begun, { generation: 2 }),
+      intended: changeOf(unfinished, { generation: 2 }),
     })
 
-  expect(refusals(other, stacked)).toMatchObject([refused('w-9', 'w-1')])
-  expect(refusals(exchanged, stacked)).toMatchObject([refused('w-2', 'w-1'), refused('w-1', 'w-2')])
+  expect(listRefusals(withNewName, stacked)).toMatchObject([buildRefusal('w-9', 'w-1')])
+  expect(listRefusals(exchanged, stacked)).toMatchObject([
+    buildRefusal('w-2', 'w-1'),
+    buildRefusal('w-1', 'w-2'),
+  ])
   // A restore has begun on the same hosts with other names.
-  expect(refusals(other, other)).toEqual([])
-  expect(await passes(stacked, other)).toEqual([other])
+  expect(listRefusals(withNewName, withNewName)).toEqual([])
+  expect(await splitIntoClusters(stacked, withNewName)).toEqual([withNewName])
 })

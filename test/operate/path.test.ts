@@ -12,7 +12,7 @@ import { createTarget } from '../../src/operate/access/cluster-target.js'
 import type { Command } from '../../src/operate/change/command.js'
 import { previewChange, runChange } from '../../src/operate/change/path.js'
 import type { OpenBackup } from '../../src/operate/commands/open-backup.js'
-import * as verbs from '../../src/operate/index.js'
+import * as operations from '../../src/operate/index.js'
 import type { ApplyOptions } from '../../src/operate/options.js'
 import { writeApplied } from '../../src/operate/state/applied.js'
 import { getStateDir } from '../../src/operate/state/state.js'
@@ -30,7 +30,7 @@ import { changeOf, newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
 
-const old = 'v1.36.3'
+const oldVersion = 'v1.36.3'
 const newText = renderInitialClusterFile({
   name: 'prod',
   controlPlanes: 3,
@@ -38,9 +38,9 @@ const newText = renderInitialClusterFile({
   balancers: 2,
   zones: 3,
 })
-const text = newText.replace(/kubernetesVersion: \S+/, `kubernetesVersion: ${old}`)
+const text = newText.replace(/kubernetesVersion: \S+/, `kubernetesVersion: ${oldVersion}`)
 const cluster = loadCluster(text, 'prod.yaml').cluster as Cluster
-const foreign = `CA ${'a'.repeat(64)}\nname other\n`
+const foreignIdentity = `authority ${'a'.repeat(64)}\nname other\n`
 let file = ''
 
 beforeEach(() => {
@@ -50,7 +50,7 @@ beforeEach(() => {
 
 const copy = { machine: 'cp-1', revision: 10, hash: 'a', compactRevision: 1, objects: 5 }
 
-const remains = {
+const survivingData = {
   cluster: 'prod',
   members: 3,
   copies: [copy],
@@ -60,7 +60,7 @@ const remains = {
   silent: [],
 }
 
-const cas = async (): Promise<Record<string, string>> =>
+const exportCaFiles = async (): Promise<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(await exportCAs(getStateDir('prod', 'hosts').pki)).map(([name, pem]) => [
       casDir + name,
@@ -72,70 +72,79 @@ const backup = async (): Promise<OpenBackup> =>
   ({
     target: createTarget(cluster, 'hosts'),
     manifest: { files: {}, etcd: { revision: 1 } },
-    contents: { texts: { ...(await cas()), [appliedName]: JSON.stringify(changeOf(cluster)) } },
+    contents: {
+      texts: { ...(await exportCaFiles()), [appliedName]: JSON.stringify(changeOf(cluster)) },
+    },
     discard: async () => {},
   }) as unknown as OpenBackup
 
 type Call = (options: ApplyOptions) => Promise<unknown>
 
-/** The commands that change a cluster on hosts, each with all functions by which it does. */
-const onThePath: Record<string, Call[]> = {
-  apply: [(options) => verbs.apply(file, options)],
+/** The commands that change a cluster on hosts, each with all operations that implement it. */
+const changeCommands: Record<string, Call[]> = {
+  apply: [(options) => operations.apply(file, options)],
   upgrade: [
-    (options) => verbs.upgrade(file, options),
-    (options) => verbs.update(file, 'coredns', options),
+    (options) => operations.upgrade(file, options),
+    (options) => operations.update(file, 'coredns', options),
   ],
   'machine add': [
     async (options) =>
-      verbs.applyMachineChange(
-        await verbs.prepareAdd(file, { machines: [{ name: 'w-9', address: '10.99.0.99' }] }),
+      operations.applyMachineChange(
+        await operations.prepareAdd(file, { machines: [{ name: 'w-9', address: '10.99.0.99' }] }),
         options,
       ),
   ],
   'machine remove': [
-    async (options) => verbs.applyMachineChange(await verbs.prepareRemove(file, ['w-2']), options),
+    async (options) =>
+      operations.applyMachineChange(await operations.prepareRemove(file, ['w-2']), options),
   ],
   'machine replace': [
-    async (options) => verbs.applyMachineChange(await verbs.prepareReplace(file, 'cp-2'), options),
     async (options) =>
-      verbs.applyMachineChange(await verbs.prepareMove(file, 'w-1', '10.99.0.99'), options),
+      operations.applyMachineChange(await operations.prepareReplace(file, 'cp-2'), options),
+    async (options) =>
+      operations.applyMachineChange(
+        await operations.prepareMove(file, 'w-1', '10.99.0.99'),
+        options,
+      ),
   ],
-  'machine drain': [(options) => verbs.drainMachine(file, 'w-1', options)],
-  'machine uncordon': [(options) => verbs.uncordonMachine(file, 'w-1', options)],
-  'machine fence': [(options) => verbs.fenceMachine(file, 'w-1', 'prod', options)],
+  'machine drain': [(options) => operations.drainMachine(file, 'w-1', options)],
+  'machine uncordon': [(options) => operations.uncordonMachine(file, 'w-1', options)],
+  'machine fence': [(options) => operations.fenceMachine(file, 'w-1', 'prod', options)],
   'machine reboot': [
-    (options) => verbs.rebootMachines(file, { machines: ['w-1'], force: true }, options),
+    (options) => operations.rebootMachines(file, { machines: ['w-1'], force: true }, options),
   ],
-  'etcd alarms': [(options) => verbs.etcdDisarm(file, options)],
-  'etcd move-leader': [(options) => verbs.etcdMoveLeader(file, 'cp-1', options)],
-  'etcd defrag': [(options) => verbs.etcdDefrag(file, options)],
-  'certs renew': [(options) => verbs.renewCertificates(file, options)],
-  'certs rotate-ca': [(options) => verbs.rotateCAs(file, undefined, 'prod', options)],
-  'secrets rotate-key': [(options) => verbs.rotateKey(file, options)],
-  restore: [async (options) => verbs.restore(await backup(), 'prod', options)],
+  'etcd alarms': [(options) => operations.etcdDisarm(file, options)],
+  'etcd move-leader': [(options) => operations.etcdMoveLeader(file, 'cp-1', options)],
+  'etcd defrag': [(options) => operations.etcdDefrag(file, options)],
+  'certs renew': [(options) => operations.renewCertificates(file, options)],
+  'certs rotate-ca': [(options) => operations.rotateCAs(file, undefined, 'prod', options)],
+  'secrets rotate-key': [(options) => operations.rotateKey(file, options)],
+  restore: [async (options) => operations.restore(await backup(), 'prod', options)],
   recover: [
-    (options) => verbs.validateRemains(file, options),
-    (options) => verbs.recover(file, remains, 'prod', options),
+    (options) => operations.validateRemains(file, options),
+    (options) => operations.recover(file, survivingData, 'prod', options),
   ],
   'set-aside prune': [
     (options) =>
-      verbs.pruneSetAside(
+      operations.pruneSetAside(
         file,
         [{ machine: 'w-1', path: '/var/lib/quorate/set-aside/a' }],
         'prod',
         options,
       ),
   ],
-  drill: [(options) => verbs.drill(file, { ...options, confirm: 'prod', select: {}, force: true })],
-  'image load': [(options) => verbs.loadImages(file, [join(root, 'web.tar')], options)],
-  'image remove': [(options) => verbs.removeImages(file, ['example.com/web:1.0'], options)],
+  drill: [
+    (options) => operations.drill(file, { ...options, confirm: 'prod', select: {}, force: true }),
+  ],
+  'image load': [(options) => operations.loadImages(file, [join(root, 'web.tar')], options)],
+  'image remove': [(options) => operations.removeImages(file, ['example.com/web:1.0'], options)],
 }
 
 /**
- * Also on the path, but hosts of another cluster do not refuse them in the same way. Each has its
- * test below.
+ * These also use the change path, but hosts of another cluster do not refuse them in the same way.
+ * Each has its test below.
  */
-const withOwnRule = ['up', 'leave']
+const specialCommands = ['up', 'leave']
 
 const exceptions = {
   down: 'removes a lab from this computer, even if its file and its records are lost',
@@ -143,7 +152,7 @@ const exceptions = {
   adopt: 'fetches the keys and records by which the path identifies machines',
 }
 
-const changeNoCluster = [
+const nonChangingCommands = [
   ...[
     'init',
     'config validate',
@@ -188,52 +197,51 @@ const changeNoCluster = [
     'image prune',
   ],
   'metrics config',
-  // These run the user's own programs.
+  // These run the user's own commands.
   ...['ssh', 'kubectl', 'elect', 'elect-status', 'exporter', 'dashboard'],
 ]
 
-it('every command is on the path, changes no cluster, or is an exception with a reason', () => {
+it('every command uses the change path, changes no cluster, or is an exception with a reason', () => {
   const classified = [
-    ...Object.keys(onThePath),
-    ...withOwnRule,
+    ...Object.keys(changeCommands),
+    ...specialCommands,
     ...Object.keys(exceptions),
-    ...changeNoCluster,
+    ...nonChangingCommands,
   ]
 
   expect(classified.sort()).toEqual(commands.map(({ path }) => path).sort())
 })
 
 describe('hosts of another cluster', () => {
-  const calls = Object.entries(onThePath).flatMap(([command, all]) =>
-    all.map((call) => ({ command, call })),
+  const calls = Object.entries(changeCommands).flatMap(([command, commandCalls]) =>
+    commandCalls.map((call) => ({ command, call })),
   )
 
-  it.each(calls)(
-    'get only the lock and the question of identity from $command',
-    async ({ call }) => {
-      await recordServing(cluster)
-      const hosts = fakeHosts(ownedBy(foreign))
-      const problems = await thrownBy(
-        call({ ...changeOptions(), overwrite: true, acceptLoss: true }),
-      )
+  it.each(calls)('get only the lock and the owner query from $command', async ({ call }) => {
+    await recordServing(cluster)
+    const hosts = fakeHosts(ownedBy(foreignIdentity))
 
-      expect(namesOf(problems)).toContain('machine-of-another-cluster cp-1')
-      expect(hosts.others()).toEqual([])
-      expect(hosts.sent.join()).toContain('operator-lock.sh')
-      expect(readFileSync(file, 'utf8')).toBe(text)
-    },
-  )
+    const problems = await thrownBy(call({ ...changeOptions(), overwrite: true, acceptLoss: true }))
+
+    expect(namesOf(problems)).toContain('machine-of-another-cluster cp-1')
+    expect(hosts.others()).toEqual([])
+    expect(hosts.sent.join()).toContain('operator-lock.sh')
+    expect(readFileSync(file, 'utf8')).toBe(text)
+  })
 
   it('are not changed by leave, which keeps the keys', async () => {
     await recordServing(cluster)
-    const hosts = fakeHosts(ownedBy(foreign))
-    const problems = await thrownBy(verbs.leave(file, { ...changeOptions(), confirm: 'prod' }))
+    const hosts = fakeHosts(ownedBy(foreignIdentity))
+
+    const problems = await thrownBy(operations.leave(file, { ...changeOptions(), confirm: 'prod' }))
+
     expect(namesOf(problems)).toEqual(
       expect.arrayContaining(
         cluster.machines.map(({ name }) => `machine-of-another-cluster ${name}`),
       ),
     )
-    // It asks the API for hosted control planes, and the machines for faults that a drill has left.
+    // It queries the API for hosted control planes, and the machines for faults that a drill has
+    // left.
     expect(
       hosts.others().filter((request) => !/^dial |^# guest\/faults\/undo\/find\.sh/.test(request)),
     ).toEqual([])
@@ -242,7 +250,7 @@ describe('hosts of another cluster', () => {
 })
 
 describe('a dry run', () => {
-  const filesHere = (): [string, string][] =>
+  const readLocalFiles = (): [string, string][] =>
     readdirSync(root, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => [
@@ -255,22 +263,26 @@ describe('a dry run', () => {
       .filter(({ flags = [] }) => flags.some((flag) => flag.flags === '--dry-run'))
       .map(({ path }) => path)
     expect(withFlag).toEqual(
-      expect.arrayContaining([...Object.keys(onThePath), ...withOwnRule, 'down', 'heal']),
+      expect.arrayContaining([...Object.keys(changeCommands), ...specialCommands, 'down', 'heal']),
     )
   })
 
-  // A drill has its own list. A recovery first examines copies of the data, for which it takes the
+  // A drill has its own list. A recovery first inspects copies of the data, for which it takes the
   // lock.
-  const calls = Object.entries({ ...onThePath, drill: [], recover: onThePath.recover.slice(1) })
-    .flatMap(([command, all]) => all.map((call) => ({ command, call })))
+  const calls = Object.entries({
+    ...changeCommands,
+    drill: [],
+    recover: changeCommands.recover.slice(1),
+  })
+    .flatMap(([command, commandCalls]) => commandCalls.map((call) => ({ command, call })))
     .concat(
-      { command: 'leave', call: (options) => verbs.leave(file, options) },
-      { command: 'heal', call: (options) => verbs.heal(file, options) },
+      { command: 'leave', call: (options) => operations.leave(file, options) },
+      { command: 'heal', call: (options) => operations.heal(file, options) },
     )
 
-  it('of any command takes no lock, and writes nothing here or on the hosts', async () => {
+  it('of any command takes no lock, and writes nothing locally or on the hosts', async () => {
     const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
-    const before = filesHere()
+    const filesBefore = readLocalFiles()
 
     // All at once, because they wait for an API that does not exist. Without it, some cannot tell
     // what they would do.
@@ -285,13 +297,13 @@ describe('a dry run', () => {
     expect(
       hosts.sent.filter((request) => /^(write|upload) |operator-lock\.sh/.test(request)),
     ).toEqual([])
-    expect(filesHere()).toEqual(before)
+    expect(readLocalFiles()).toEqual(filesBefore)
   })
 
-  it('of certs rotate-ca shows its three rounds, and how the machines get other certificates', async () => {
+  it('of certs rotate-ca shows its three rounds, and how the machines get new certificates', async () => {
     fakeHosts(ownedBy(await recordServing(cluster)))
     const plan = await dryRunOf(
-      verbs.rotateCAs(file, undefined, undefined, { ...changeOptions(), dryRun: true }),
+      operations.rotateCAs(file, undefined, undefined, { ...changeOptions(), dryRun: true }),
     )
 
     expect(listPlanRounds(plan).map(({ aim }) => aim.split(':')[0])).toEqual([
@@ -309,7 +321,8 @@ it('up passes the guards before it creates anything', async () => {
   const state = getStateDir('prod', 'lab')
   mkdirSync(state.dir, { recursive: true })
   await writeApplied(state, changeOf(loadCluster(newText, 'prod.yaml').cluster as Cluster))
-  expect(namesOf(await thrownBy(verbs.up(file, changeOptions())))).toEqual([
+
+  expect(namesOf(await thrownBy(operations.up(file, changeOptions())))).toEqual([
     'version-in-file-differs',
   ])
   expect(existsSync(state.pki)).toBe(false)
@@ -329,22 +342,22 @@ it.each([
     text.replace('name: w-2', 'name: w-9'),
     {},
   ],
-])('recover does not touch etcd with %s', async (_, refusal, given, record) => {
+])('recover does not touch etcd with %s', async (_, refusal, fileText, record) => {
   const hosts = fakeHosts(
     ownedBy(
       `${await recordServing(cluster)}applied ${JSON.stringify(changeOf(cluster, record))}\n`,
     ),
   )
 
-  writeFileSync(file, given)
-  for (const call of onThePath.recover ?? []) {
+  writeFileSync(file, fileText)
+  for (const call of changeCommands.recover ?? []) {
     expect(namesOf(await thrownBy(call(changeOptions())))).toEqual([refusal])
   }
   expect(hosts.others()).toEqual([])
 })
 
 describe('a preview', () => {
-  const done: string[] = []
+  const actions: string[] = []
   const command: Command<void, ApplyOptions> = {
     verb: 'machine reboot',
     intent: { kind: 'maintenance' },
@@ -361,7 +374,7 @@ describe('a preview', () => {
           ],
         },
       ),
-    run: async () => void done.push('changed'),
+    run: async () => void actions.push('changed'),
     getOutcome: () => ({ changed: 1, checks: [] }),
   }
 
@@ -372,7 +385,7 @@ describe('a preview', () => {
   ])(
     'takes no lock, and lists the refusals that the change throws: %j',
     async (permissions, expected) => {
-      done.length = 0
+      actions.length = 0
       const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
       const options = { ...changeOptions(), ...permissions }
       const { refusals = [] } = await previewChange(
@@ -381,20 +394,20 @@ describe('a preview', () => {
         options,
       )
 
-      expect([namesOf(refusals), done]).toEqual([expected, []])
+      expect([namesOf(refusals), actions]).toEqual([expected, []])
       expect(hosts.sent.join()).not.toContain('operator-lock.sh')
       expect(await thrownBy(runChange(command, createTarget(cluster, 'hosts'), options))).toEqual(
         refusals,
       )
-      expect(done).toEqual(expected.length > 0 ? [] : ['changed'])
+      expect(actions).toEqual(expected.length > 0 ? [] : ['changed'])
     },
   )
 })
 
-describe('no source file goes around the path', () => {
+describe('no source file bypasses the change path', () => {
   const src = new URL('../../src/', import.meta.url)
 
-  const filesWith = (pattern: RegExp): string[] =>
+  const findFilesMatching = (pattern: RegExp): string[] =>
     readdirSync(src, { recursive: true, encoding: 'utf8' })
       .filter(
         (path) => path.endsWith('.ts') && pattern.test(readFileSync(new URL(path, src), 'utf8')),
@@ -406,12 +419,18 @@ describe('no source file goes around the path', () => {
     const commandFiles = ['adopt', 'down', 'drill', 'load-images', 'observe'].map(
       (name) => `operate/commands/${name}.ts`,
     )
-    expect(filesWith(/\/locks\.js'/)).toEqual([
+    // src/lab has a locks.ts of its own.
+    const importers = findFilesMatching(/\/locks\.js'/).filter((path) => !path.startsWith('lab/'))
+
+    expect(
+      findFilesMatching(/\/change\/locks\.js'/).filter((path) => path.startsWith('lab/')),
+    ).toEqual([])
+    expect(importers).toEqual([
       'features/takeover/operate/take-over.ts',
       'operate/change/path.ts',
       ...commandFiles,
     ])
-    expect(filesWith(/\bwithLocks\b/)).toEqual([
+    expect(findFilesMatching(/\bwithLocks\b/)).toEqual([
       'operate/change/locks.ts',
       'operate/change/path.ts',
     ])
@@ -419,7 +438,9 @@ describe('no source file goes around the path', () => {
 
   it('to run steps', () => {
     expect(
-      filesWith(/\brunTree\b/).filter((path) => !/^operate\/(commands|reconcile)\//.test(path)),
+      findFilesMatching(/\brunTree\b/).filter(
+        (path) => !/^operate\/(commands|reconcile)\//.test(path),
+      ),
     ).toEqual(['operate/change/engine.ts'])
   })
 })

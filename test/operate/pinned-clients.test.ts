@@ -7,19 +7,32 @@ import {
 import { named, stacked } from '../render/clusters.js'
 
 it('looks for clients only after the endpoint has left a control plane', () => {
-  const now = stacked()
-  const first = named(now, 'cp-1')
-  const at = (address: string) => ({ ...now, endpoint: { ...now.endpoint, address } })
-  expect(findPreviousEndpointMachine(at(first.address), now)).toBe(first)
-  expect(withCurrentClientEndpoint(at(first.address), now)).toEqual(at(first.address))
-  expect(withCurrentClientEndpoint(at('10.99.0.9'), now)).toBe(now)
-  for (const before of [undefined, now, at('10.99.0.9')]) {
-    expect(findPreviousEndpointMachine(before, now)).toBeUndefined()
+  const cluster = stacked()
+  const controlPlane = named(cluster, 'cp-1')
+  const withEndpoint = (address: string) => ({
+    ...cluster,
+    endpoint: { ...cluster.endpoint, address },
+  })
+
+  expect(findPreviousEndpointMachine(withEndpoint(controlPlane.address), cluster)).toBe(
+    controlPlane,
+  )
+  expect(withCurrentClientEndpoint(withEndpoint(controlPlane.address), cluster)).toEqual(
+    withEndpoint(controlPlane.address),
+  )
+  expect(withCurrentClientEndpoint(withEndpoint('10.99.0.9'), cluster)).toBe(cluster)
+  for (const previous of [undefined, cluster, withEndpoint('10.99.0.9')]) {
+    expect(findPreviousEndpointMachine(previous, cluster)).toBeUndefined()
   }
-  expect(findPreviousEndpointMachine(at(first.address), at(first.address))).toBeUndefined()
+  expect(
+    findPreviousEndpointMachine(
+      withEndpoint(controlPlane.address),
+      withEndpoint(controlPlane.address),
+    ),
+  ).toBeUndefined()
 })
 
-it("lists the kubeconfigs that name it, without those of the machine's own programs", () => {
+it("lists the kubeconfigs that name it, without those of the machine's own components", () => {
   const output = [
     '/etc/kubernetes/kubelet.conf https://10.99.0.21:6443',
     '/etc/kubernetes/super-admin.conf https://10.99.0.21:6443',
@@ -27,10 +40,10 @@ it("lists the kubeconfigs that name it, without those of the machine's own progr
     '/root/.kube/config https://10.99.0.210:6443',
   ].join('\n')
 
-  const users = ['/etc/kubernetes/super-admin.conf', '/home/a b/.kube/config']
-  expect(findPinnedKubeconfigs(output, ['10.99.0.21', 'cp-1'], true)).toEqual(users)
+  const userKubeconfigs = ['/etc/kubernetes/super-admin.conf', '/home/a b/.kube/config']
+  expect(findPinnedKubeconfigs(output, ['10.99.0.21', 'cp-1'], true)).toEqual(userKubeconfigs)
   expect(findPinnedKubeconfigs(output, ['10.99.0.21', 'cp-1'], false)).toEqual([
     '/etc/kubernetes/kubelet.conf',
-    ...users,
+    ...userKubeconfigs,
   ])
 })

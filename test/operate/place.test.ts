@@ -44,8 +44,8 @@ it('finds the hosts of an earlier apply, even if the file has no SSH settings', 
 it('does not guess between a lab and hosts with the same file or name', async () => {
   const cluster = defaultCluster()
 
-  const found = (only?: 'hosts') =>
-    findTarget(cluster.name, () => {}, only).then(
+  const findProviderName = (providerName?: 'hosts') =>
+    findTarget(cluster.name, () => {}, providerName).then(
       ({ state }) => state.providerName,
       (error: ProblemError) => error.problem.code,
     )
@@ -58,29 +58,29 @@ it('does not guess between a lab and hosts with the same file or name', async ()
   expect(() => chooseProviderName(cluster)).toThrow(
     expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4052' }) }),
   )
-  expect([await found(), await found('hosts')]).toEqual(['Q4052', 'hosts'])
+  expect([await findProviderName(), await findProviderName('hosts')]).toEqual(['Q4052', 'hosts'])
 
   vi.stubEnv('QUORATE_PLACE', 'lab')
-  expect([chooseProviderName(cluster), await found(), await found('hosts')]).toEqual([
-    'lab',
-    'lab',
-    'hosts',
-  ])
+  expect([
+    chooseProviderName(cluster),
+    await findProviderName(),
+    await findProviderName('hosts'),
+  ]).toEqual(['lab', 'lab', 'hosts'])
 
   vi.stubEnv('QUORATE_PLACE', 'host')
-  expect(await found()).toBe('Q4903')
+  expect(await findProviderName()).toBe('Q4903')
 })
 
-it('makes remedies name the command for its place', () => {
-  const next = (): string => getProblemTexts(problem('etcd-member-is-learner')).remedy
-  expect(next()).toBe('quorate apply (in a lab: quorate up)')
+it('makes hints name the right command for the provider', () => {
+  const getHint = (): string => getProblemTexts(problem('etcd-member-is-learner')).remedy
+  expect(getHint()).toBe('quorate apply (in a lab: quorate up)')
 
   createTarget(defaultCluster(), 'lab')
-  expect(next()).toBe('quorate up')
+  expect(getHint()).toBe('quorate up')
 
   createTarget(defaultCluster(), 'hosts')
   hintContext.file = 'prod.yaml'
-  expect(next()).toBe('quorate apply prod.yaml')
+  expect(getHint()).toBe('quorate apply prod.yaml')
 })
 
 it('keeps the Kubernetes version of a running cluster if its file names none', async () => {
@@ -88,36 +88,36 @@ it('keeps the Kubernetes version of a running cluster if its file names none', a
     toYaml(defaultCluster()).replace(/ *kubernetesVersion: .*\n/, ''),
     'x.yaml',
   )
-  const versionNow = (given = cluster): string =>
-    createTarget(given, 'hosts').cluster.kubernetesVersion
+  const getTargetVersion = (spec = cluster): string =>
+    createTarget(spec, 'hosts').cluster.kubernetesVersion
 
-  expect(versionNow()).toBe(defaults.kubernetesVersion)
+  expect(getTargetVersion()).toBe(defaults.kubernetesVersion)
 
   const state = getStateDir(cluster.name, 'hosts')
-  const runs = (kubernetesVersion: string) =>
+  const recordVersion = (kubernetesVersion: string) =>
     writeApplied(state, changeOf({ ...cluster, kubernetesVersion }))
 
   mkdirSync(state.dir, { recursive: true })
-  await runs('v1.36.3')
-  expect(versionNow()).toBe('v1.36.3')
-  expect(versionNow({ ...builtInCluster(), name: cluster.name })).toBe('v1.36.3')
-  expect(versionNow(defaultCluster())).toBe(defaults.kubernetesVersion)
+  await recordVersion('v1.36.3')
+  expect(getTargetVersion()).toBe('v1.36.3')
+  expect(getTargetVersion({ ...builtInCluster(), name: cluster.name })).toBe('v1.36.3')
+  expect(getTargetVersion(defaultCluster())).toBe(defaults.kubernetesVersion)
 
   // A later release may not include it any more. Another version would be an upgrade that nobody
   // asked for.
-  await runs('v1.30.0')
-  expect(versionNow).toThrow(
+  await recordVersion('v1.30.0')
+  expect(getTargetVersion).toThrow(
     expect.objectContaining({ problem: expect.objectContaining({ code: 'Q1901' }) }),
   )
 })
 
-it('stores results of drills outside of the directory that is removed with the lab', () => {
+it('stores drill results outside of the directory that is removed with the lab', () => {
   expect(relative(labPaths(root, 'demo').dir, getDrillsDir('demo', 'lab'))).toMatch(/^\.\./)
   expect(getDrillsDir('demo', 'lab')).not.toBe(getDrillsDir('demo', 'hosts'))
 })
 
 it('finds the nodes of a host cluster that has changed since the last change of the hosted one', () => {
-  const hostedBy = (host: Cluster): Cluster => ({
+  const buildHostedCluster = (host: Cluster): Cluster => ({
     ...defaultCluster(),
     kubernetesVersion: host.kubernetesVersion,
     hosted: {
@@ -128,11 +128,17 @@ it('finds the nodes of a host cluster that has changed since the last change of 
     },
   })
 
-  const [before, now] = ['v1.36.3', 'v1.37.3'].map((kubernetesVersion) => ({
+  const [previousHost, currentHost] = ['v1.36.3', 'v1.37.3'].map((kubernetesVersion) => ({
     ...builtInCluster(),
     kubernetesVersion,
   })) as [Cluster, Cluster]
-  const running = withCurrentAccess(hostedBy(now), hostedBy(before))
+  const running = withCurrentAccess(
+    buildHostedCluster(currentHost),
+    buildHostedCluster(previousHost),
+  )
 
-  expect([running.kubernetesVersion, running.hosted?.host]).toEqual([before.kubernetesVersion, now])
+  expect([running.kubernetesVersion, running.hosted?.host]).toEqual([
+    previousHost.kubernetesVersion,
+    currentHost,
+  ])
 })

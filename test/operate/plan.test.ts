@@ -13,7 +13,7 @@ import { stepWork } from '../../src/steps/work.js'
 import { bootstrap } from '../plan/bootstrap.js'
 import { fakeWorld } from './fake-world.js'
 
-const sized = (
+const buildTestCluster = (
   controlPlanes: number,
   workers: number,
   balancers: number,
@@ -37,7 +37,7 @@ const clusters = fc
   })
   .map(
     ({ controlPlanes, workers, balancers, balancer }): Cluster => ({
-      ...sized(controlPlanes, workers, balancers),
+      ...buildTestCluster(controlPlanes, workers, balancers),
       balancer,
     }),
   )
@@ -54,9 +54,9 @@ describe('the tree of phases', () => {
     fc.assert(
       fc.property(clusters, (cluster) => {
         const slots = expandStages(cluster, bootstrap)
-        const at = new Map(slots.map((slot, i) => [slot.id, i]))
+        const positions = new Map(slots.map((slot, i) => [slot.id, i]))
         for (const [i, slot] of slots.entries()) {
-          for (const need of slot.needs) expect(at.get(need)).toBeLessThan(i)
+          for (const need of slot.needs) expect(positions.get(need)).toBeLessThan(i)
         }
       }),
     )
@@ -72,20 +72,22 @@ describe('a plan', () => {
       fc.asyncProperty(withoutCorosync, async (cluster) => {
         const world = fakeWorld(cluster)
         try {
-          const before = await world.session(true)
-          const first = await planTree(before, world.tree)
-          expect(first.steps.some((step) => step.state === 'todo')).toBe(true)
-          expect(before.pki).toBeUndefined()
+          const readOnlySession = await world.session(true)
+          const firstPlan = await planTree(readOnlySession, world.tree)
+          expect(firstPlan.steps.some((step) => step.state === 'todo')).toBe(true)
+          expect(readOnlySession.pki).toBeUndefined()
 
           const session = await world.session()
           const outcome = await runTree(session, world.tree)
           expect(outcome.ok).toBe(true)
 
-          const again = await world.session()
+          const secondSession = await world.session()
           expect(
-            (await planTree(again, world.tree)).steps.filter((step) => step.state !== 'done'),
+            (await planTree(secondSession, world.tree)).steps.filter(
+              (step) => step.state !== 'done',
+            ),
           ).toEqual([])
-          expect((await runTree(again, world.tree)).changed).toBe(0)
+          expect((await runTree(secondSession, world.tree)).changed).toBe(0)
         } finally {
           world.remove()
         }
@@ -95,7 +97,7 @@ describe('a plan', () => {
   })
 
   it('changes one API machine after another, behind gates, if the machines of a cluster in service could not be observed', async () => {
-    const world = fakeWorld(sized(3, 2, 2))
+    const world = fakeWorld(buildTestCluster(3, 2, 2))
     try {
       const session = await world.session()
       await runTree(session, world.tree)
@@ -113,23 +115,23 @@ describe('a plan', () => {
       expect(batches.filter((batch) => batch.gate.length === 0)).toEqual([])
 
       // A machine that replaces a lost one does not wait until the lost one serves again.
-      const replaced = await planTree(await world.session(false, ['cp-2']), world.tree)
-      const atOnce = replaced.batches.filter((batch) => batch.gate.length === 0)
-      expect(new Set(atOnce.flatMap((batch) => batch.machines))).toEqual(new Set(['cp-2']))
+      const replacementPlan = await planTree(await world.session(false, ['cp-2']), world.tree)
+      const ungatedBatches = replacementPlan.batches.filter((batch) => batch.gate.length === 0)
+      expect(new Set(ungatedBatches.flatMap((batch) => batch.machines))).toEqual(new Set(['cp-2']))
 
       // A machine that is still to be created interrupts nothing, so it joins before the others
       // change.
       const isRunning = async (name: string): Promise<boolean> => name !== 'cp-2'
-      const grown = await planTree(await world.session(), { ...world.tree, isRunning })
-      expect(grown.batches.flatMap((batch) => batch.machines)).not.toContain('cp-2')
-      expect(grown.batches.filter((batch) => batch.gate.length === 0)).toEqual([])
+      const scaleUpPlan = await planTree(await world.session(), { ...world.tree, isRunning })
+      expect(scaleUpPlan.batches.flatMap((batch) => batch.machines)).not.toContain('cp-2')
+      expect(scaleUpPlan.batches.filter((batch) => batch.gate.length === 0)).toEqual([])
     } finally {
       world.remove()
     }
   })
 
   it('does not guess what is missing on a machine that does not respond', async () => {
-    const cluster = sized(3, 0, 0)
+    const cluster = buildTestCluster(3, 0, 0)
     const world = fakeWorld(cluster)
     try {
       const session = await world.session()
@@ -153,7 +155,7 @@ describe('a plan', () => {
   })
 
   it('covers 500 machines', async () => {
-    const world = fakeWorld(sized(5, 492, 3))
+    const world = fakeWorld(buildTestCluster(5, 492, 3))
     try {
       const session = await world.session(true)
       const plan = await planTree(session, world.tree)

@@ -19,7 +19,7 @@ import { openPki } from '../../src/pki/pki.js'
 import { caDigest } from '../../src/render/identity.js'
 import { largeDisk } from '../preflight/large-disk.js'
 
-const clusterOf = (workers: number): Cluster => {
+const buildTestCluster = (workers: number): Cluster => {
   const { cluster } = loadCluster(
     renderInitialClusterFile({ name: 'prod', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
     'prod.yaml',
@@ -33,38 +33,39 @@ const signal = new AbortController().signal
 const root = mkdtempSync(join(tmpdir(), 'quorate-preflight-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 const state = getStateDir('prod', 'hosts', root)
-const processor = process.arch === 'arm64' ? 'aarch64' : 'x86_64'
+const architecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64'
 
-/** The start of an etcd log: a record with the ids of the member and of this cluster. */
-const logOf = (cluster: number): string =>
-  Buffer.from([10, 0, 0, 0, 0, 0, 0, 0, 8, 1, 16, 7, 26, 4, 8, 1, 16, cluster]).toString('base64')
+/** The start of an etcd WAL: a record with the ids of the member and of this cluster. */
+const encodeWalHeader = (clusterId: number): string =>
+  Buffer.from([10, 0, 0, 0, 0, 0, 0, 0, 8, 1, 16, 7, 26, 4, 8, 1, 16, clusterId]).toString('base64')
 
 /**
- * Hosts without problems, except for these additional lines. `away` does not respond. `data` is the
- * etcd cluster of their data.
+ * Hosts without problems, except for the lines in `extraFacts`. `etcdClusterIds` says which etcd
+ * cluster the data on each host belongs to.
  */
-const hosts = (
+const createHosts = (
   cluster: Cluster,
-  more: Record<string, string> = {},
-  away = '',
-  data: Record<string, number> = {},
+  extraFacts: Record<string, string> = {},
+  unreachableHost = '',
+  etcdClusterIds: Record<string, number> = {},
 ) =>
   fakeFleet(cluster.machines, (script, { name, address }) => {
-    if (name === away) throw new Error('no route to host')
-    if (script.includes('/member/wal')) return { stdout: logOf(data[name] ?? 0) }
+    if (name === unreachableHost) throw new Error('no route to host')
+    if (script.includes('/member/wal'))
+      return { stdout: encodeWalHeader(etcdClusterIds[name] ?? 0) }
     if (!script.includes('guest/preflight/facts.sh')) return {}
 
     const clock = `clock ${Date.now()}000000`
-    const system = `CPU ${processor}\nkernel 6.1.0\nos debian 12 Debian\npackages apt\nsystemd 252\nboot ${name}\ncpus 4\nmemory 8000000\nswap 0\ndisk 50000000000\ncgroup cgroup2fs`
+    const system = `processor ${architecture}\nkernel 6.1.0\nos debian 12 Debian\npackages apt\nsystemd 252\nboot ${name}\ncpus 4\nmemory 8000000\nswap 0\ndisk 50000000000\ncgroup cgroup2fs`
     const network = `ip [{"ifname":"eth0","mtu":1500,"addr_info":[{"family":"inet","local":"${address}","prefixlen":24}]}]\nname-server 10.0.0.1 yes`
-    return { stdout: [clock, system, network, largeDisk, more[name] ?? '', clock].join('\n') }
+    return { stdout: [clock, system, network, largeDisk, extraFacts[name] ?? '', clock].join('\n') }
   })
 
-const stopped = async (
+const listProblems = async (
   cluster: Cluster,
-  fleet: ReturnType<typeof hosts>,
+  fleet: ReturnType<typeof createHosts>,
   members: string[] = [],
-  silent: string[] = [],
+  unreachable: string[] = [],
 ): Promise<string[]> => {
   const warnings: Problem[] = []
   const emit = (event: { type: string; problem?: Problem }): void =>
@@ -73,7 +74,7 @@ const stopped = async (
   const target = { cluster, fleet, provider: createHostsProvider(fleet), state }
   const baseline = {
     owners: new Map(members.map((name) => [name, { caDigest: 'own' }])),
-    connectionErrors: new Map(silent.map((name) => [name, new Error('no route to host')])),
+    connectionErrors: new Map(unreachable.map((name) => [name, new Error('no route to host')])),
   }
 
   const errors = await validateNewHosts({
@@ -82,79 +83,85 @@ const stopped = async (
     options: { emit, signal },
   } as unknown as ChangeContext)
 
-  return [...warnings, ...errors].map((one) =>
-    `${one.machine ?? ''} ${one.code} ${one.severity}`.trim(),
+  return [...warnings, ...errors].map((problem) =>
+    `${problem.machine ?? ''} ${problem.code} ${problem.severity}`.trim(),
   )
 }
 
 it('inspects a hundred hosts at the same time', async () => {
-  const cluster = clusterOf(95)
-  const fleet = hosts(cluster)
-  let [open, most] = [0, 0]
+  const cluster = buildTestCluster(95)
+  const fleet = createHosts(cluster)
+  let [inFlight, maxInFlight] = [0, 0]
 
   for (const machine of fleet.fakes.values()) {
     const sh = machine.sh.bind(machine)
     machine.sh = async (...args) => {
-      most = Math.max(most, ++open)
+      maxInFlight = Math.max(maxInFlight, ++inFlight)
       await new Promise((resolve) => setImmediate(resolve))
-      open--
+      inFlight--
       return sh(...args)
     }
   }
 
-  const { hosts: seen, problems } = await inspectHosts({ cluster, fleet, state }, new Set(), {
+  const { hosts: reports, problems } = await inspectHosts({ cluster, fleet, state }, new Set(), {
     signal,
   })
+
   expect(problems).toEqual([])
-  expect(seen.filter((one) => one.status === 'ready')).toHaveLength(100)
-  expect(most).toBeGreaterThanOrEqual(100)
+  expect(reports.filter((host) => host.status === 'ready')).toHaveLength(100)
+  expect(maxInFlight).toBeGreaterThanOrEqual(100)
 })
 
 it('stops the creation of a cluster if there are errors, and only reports warnings', async () => {
-  const cluster = clusterOf(2)
-  const more = { 'cp-1': 'listens *:10250 x', 'cp-2': 'container-of moby' }
-  expect(await stopped(cluster, hosts(cluster, { 'cp-2': 'container-of moby' }))).toEqual([
-    'cp-2 Q4221 warning',
-  ])
-  expect(await stopped(cluster, hosts(cluster, more, 'w-1'), [], ['w-1'])).toEqual([
-    'cp-2 Q4221 warning',
-    'w-1 Q4012 error',
-    'cp-1 Q4210 error',
-    'Q4222 error',
-  ])
+  const cluster = buildTestCluster(2)
+  const extraFacts = { 'cp-1': 'listens *:10250 x', 'cp-2': 'container-of moby' }
+
+  expect(
+    await listProblems(cluster, createHosts(cluster, { 'cp-2': 'container-of moby' })),
+  ).toEqual(['cp-2 Q4221 warning'])
+  expect(await listProblems(cluster, createHosts(cluster, extraFacts, 'w-1'), [], ['w-1'])).toEqual(
+    ['cp-2 Q4221 warning', 'w-1 Q4012 error', 'cp-1 Q4210 error', 'Q4222 error'],
+  )
 })
 
 it('does not inspect members again, and allows changes while a machine is down', async () => {
-  const cluster = clusterOf(2)
+  const cluster = buildTestCluster(2)
   const names = cluster.machines.map((machine) => machine.name)
-  const fleet = hosts(cluster, { 'cp-1': 'listens *:10250 kubelet' }, 'w-1')
-  expect(await stopped(cluster, fleet, names)).toEqual([])
+  const fleet = createHosts(cluster, { 'cp-1': 'listens *:10250 kubelet' }, 'w-1')
+
+  expect(await listProblems(cluster, fleet, names)).toEqual([])
 
   const others = names.filter((name) => name !== 'w-1')
-  expect(await stopped(cluster, fleet, others, ['w-1'])).toEqual([])
-  expect([...fleet.fakes.values()].flatMap((one) => one.scripts)).toEqual([])
+  expect(await listProblems(cluster, fleet, others, ['w-1'])).toEqual([])
+  expect([...fleet.fakes.values()].flatMap((machine) => machine.scripts)).toEqual([])
 })
 
 const leftovers =
   'there /etc/kubernetes/manifests/etcd.yaml\nthere /var/lib/etcd/member\nlistens *:2379 etcd'
 
 it('recognises a member that was too slow to report its owner, and does not inspect it', async () => {
-  const cluster = clusterOf(1)
+  const cluster = buildTestCluster(1)
   await openPki(state.pki)
 
-  const own = `CA ${caDigest((await readCertificate(state.pki)) ?? '')}\nname prod\n${leftovers}`
+  const memberFacts = `authority ${caDigest((await readCertificate(state.pki)) ?? '')}\nname prod\n${leftovers}`
   const members = cluster.machines.map((machine) => machine.name).filter((name) => name !== 'cp-2')
-  expect(await stopped(cluster, hosts(cluster, { 'cp-2': own }), members)).toEqual([])
-  expect(await stopped(cluster, hosts(cluster, { 'cp-2': own }), [])).toEqual([])
+  expect(
+    await listProblems(cluster, createHosts(cluster, { 'cp-2': memberFacts }), members),
+  ).toEqual([])
+  expect(await listProblems(cluster, createHosts(cluster, { 'cp-2': memberFacts }), [])).toEqual([])
 })
 
 it('never proposes to delete the data of a cluster whose owner is known', async () => {
-  const cluster = clusterOf(1)
-  const of = (name: string): string =>
-    `CA ${'a'.repeat(64)}\n${name}${leftovers.replace(/\nlistens.*/, '')}`
+  const cluster = buildTestCluster(1)
+  const renderForeignFacts = (name: string): string =>
+    `authority ${'a'.repeat(64)}\n${name}${leftovers.replace(/\nlistens.*/, '')}`
 
-  const more = { 'cp-1': of('name prod\n'), 'cp-2': of('name other\n'), 'cp-3': of('') }
-  expect(await stopped(cluster, hosts(cluster, more))).toEqual([
+  const extraFacts = {
+    'cp-1': renderForeignFacts('name prod\n'),
+    'cp-2': renderForeignFacts('name other\n'),
+    'cp-3': renderForeignFacts(''),
+  }
+  expect(await listProblems(cluster, createHosts(cluster, extraFacts))).toEqual([
     'cp-1 Q4049 error',
     'cp-2 Q4048 error',
     'cp-3 Q4048 error',
@@ -163,13 +170,22 @@ it('never proposes to delete the data of a cluster whose owner is known', async 
 })
 
 it('accepts a reinstalled control plane with its etcd data, but no data of another cluster', async () => {
-  const cluster = clusterOf(1)
+  const cluster = buildTestCluster(1)
   const members = cluster.machines.map((machine) => machine.name).filter((name) => name !== 'cp-2')
-  const more = { 'cp-2': 'there /var/lib/etcd/member' }
+  const extraFacts = { 'cp-2': 'there /var/lib/etcd/member' }
+
   expect(
-    await stopped(cluster, hosts(cluster, more, '', { 'cp-1': 5, 'cp-2': 5 }), members),
+    await listProblems(
+      cluster,
+      createHosts(cluster, extraFacts, '', { 'cp-1': 5, 'cp-2': 5 }),
+      members,
+    ),
   ).toEqual([])
   expect(
-    await stopped(cluster, hosts(cluster, more, '', { 'cp-1': 5, 'cp-2': 6 }), members),
+    await listProblems(
+      cluster,
+      createHosts(cluster, extraFacts, '', { 'cp-1': 5, 'cp-2': 6 }),
+      members,
+    ),
   ).toEqual(['cp-2 Q4220 error', 'Q4222 error'])
 })

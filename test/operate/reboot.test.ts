@@ -5,12 +5,12 @@ import { stacked } from '../render/clusters.js'
 
 it('a reboot does not fail because the file already contains another version', () => {
   const checks = listRequiredChecks(stacked())
-  const compared = checks
+  const versionCheckIds = checks
     .filter(({ description }) => description.includes('version in the file'))
     .map(({ id }) => id)
 
-  expect(compared).toEqual(['control-plane/versions', 'nodes/versions'])
+  expect(versionCheckIds).toEqual(['control-plane/versions', 'nodes/versions'])
   expect(listChecksExceptVersions(stacked())).toEqual(
-    checks.flatMap(({ id }) => (compared.includes(id) ? [] : [id])),
+    checks.flatMap(({ id }) => (versionCheckIds.includes(id) ? [] : [id])),
   )
 })

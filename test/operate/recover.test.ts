@@ -22,7 +22,7 @@ const copy = (machine: string) => ({
   objects: 5,
 })
 
-const remains = (rest: Partial<SurvivingEtcdData>): SurvivingEtcdData => ({
+const buildSurvivingData = (overrides: Partial<SurvivingEtcdData>): SurvivingEtcdData => ({
   cluster: 'prod',
   members: 3,
   copies: [],
@@ -30,20 +30,20 @@ const remains = (rest: Partial<SurvivingEtcdData>): SurvivingEtcdData => ({
   unexamined: [],
   empty: [],
   silent: [],
-  ...rest,
+  ...overrides,
 })
 
-const codeOf = (one: SurvivingEtcdData): string | undefined => {
+const getRefusalCode = (survivingData: SurvivingEtcdData): string | undefined => {
   try {
-    requireRecoveryNeeded(one)
+    requireRecoveryNeeded(survivingData)
     return undefined
   } catch (error) {
     return (error as { problem: { code: string } }).problem.code
   }
 }
 
-it('the data of a member that refuses the login is not examined, and not given up like that of a silent one', async () => {
-  const failing = (output: string) =>
+it('the data of a member that refuses the login is not inspected, and not given up like that of an unreachable one', async () => {
+  const createFailingMachine = (output: string) =>
     new FakeMachine('cp-1', '10.0.0.1', () => {
       throw toSshConnectionError(
         { name: 'cp-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false },
@@ -53,10 +53,12 @@ it('the data of a member that refuses the login is not examined, and not given u
     })
 
   expect(
-    await readEtcdDataSize(failing('ssh: connect to host 10.0.0.1 port 22: No route to host')),
+    await readEtcdDataSize(
+      createFailingMachine('ssh: connect to host 10.0.0.1 port 22: No route to host'),
+    ),
   ).toBeUndefined()
   await expect(
-    readEtcdDataSize(failing('root@10.0.0.1: Permission denied (publickey).')),
+    readEtcdDataSize(createFailingMachine('root@10.0.0.1: Permission denied (publickey).')),
   ).rejects.toMatchObject({
     problem: { code: problemCodes['ssh-login-refused'] },
   })
@@ -64,16 +66,22 @@ it('the data of a member that refuses the login is not examined, and not given u
 
 describe('a recovery', () => {
   it('is rejected if enough members have their data, or none has any', () => {
-    expect(codeOf(remains({ copies: [copy('a'), copy('b')], empty: ['c'] }))).toBe(
-      problemCodes['etcd-members-stopped'],
-    )
-    expect(codeOf(remains({ empty: ['a', 'b'], silent: ['c'] }))).toBe(
+    expect(
+      getRefusalCode(buildSurvivingData({ copies: [copy('a'), copy('b')], empty: ['c'] })),
+    ).toBe(problemCodes['etcd-members-stopped'])
+    expect(getRefusalCode(buildSurvivingData({ empty: ['a', 'b'], silent: ['c'] }))).toBe(
       problemCodes['etcd-data-gone'],
     )
-    expect(codeOf(remains({ copies: [copy('a')], empty: ['b', 'c'] }))).toBeUndefined()
     expect(
-      codeOf(
-        remains({ copies: [copy('a')], damaged: [{ machine: 'b', reason: 'crc' }], silent: ['c'] }),
+      getRefusalCode(buildSurvivingData({ copies: [copy('a')], empty: ['b', 'c'] })),
+    ).toBeUndefined()
+    expect(
+      getRefusalCode(
+        buildSurvivingData({
+          copies: [copy('a')],
+          damaged: [{ machine: 'b', reason: 'crc' }],
+          silent: ['c'],
+        }),
       ),
     ).toBeUndefined()
   })
@@ -81,23 +89,27 @@ describe('a recovery', () => {
   it('does not count the data of a member that an earlier recovery removed', () => {
     const previous = copy('c')
     const newest = { ...copy('a'), revision: previous.revision + 1_000_000_000 }
-    expect(codeOf(remains({ copies: [newest, previous], empty: ['b'] }))).toBeUndefined()
     expect(
-      codeOf(
-        remains({ copies: [newest, { ...newest, revision: newest.revision - 1000 }, previous] }),
+      getRefusalCode(buildSurvivingData({ copies: [newest, previous], empty: ['b'] })),
+    ).toBeUndefined()
+    expect(
+      getRefusalCode(
+        buildSurvivingData({
+          copies: [newest, { ...newest, revision: newest.revision - 1000 }, previous],
+        }),
       ),
     ).toBe(problemCodes['etcd-members-stopped'])
   })
 
-  it('is rejected while data that could be newer was not examined', () => {
+  it('is rejected while data that could be newer was not inspected', () => {
     const unexamined = [{ machine: 'b', reason: 'disk full', unexamined: true as const }]
-    expect(codeOf(remains({ copies: [copy('a')], unexamined, silent: ['c'] }))).toBe(
+    expect(
+      getRefusalCode(buildSurvivingData({ copies: [copy('a')], unexamined, silent: ['c'] })),
+    ).toBe(problemCodes['etcd-data-not-examined'])
+    expect(getRefusalCode(buildSurvivingData({ unexamined, empty: ['a', 'c'] }))).toBe(
       problemCodes['etcd-data-not-examined'],
     )
-    expect(codeOf(remains({ unexamined, empty: ['a', 'c'] }))).toBe(
-      problemCodes['etcd-data-not-examined'],
-    )
-    expect(codeOf(remains({ copies: [copy('a'), copy('c')], unexamined }))).toBe(
+    expect(getRefusalCode(buildSurvivingData({ copies: [copy('a'), copy('c')], unexamined }))).toBe(
       problemCodes['etcd-members-stopped'],
     )
   })
@@ -120,18 +132,19 @@ describe('a recovery', () => {
     store('member', 'snap', 'db')
     await leave()
 
-    const found = [join('before-recovery', 'member', 'wal', '0.wal'), 'member'].map((path) =>
+    const pathsExist = [join('before-recovery', 'member', 'wal', '0.wal'), 'member'].map((path) =>
       existsSync(join(root, path)),
     )
     rmSync(root, { recursive: true })
 
-    expect(found).toEqual([true, false])
+    expect(pathsExist).toEqual([true, false])
   })
 
   it('shows what would be lost, and that a stopped machine may have more data', () => {
     const text = renderRecoveryWarning(
-      remains({ copies: [copy('a')], empty: ['b'], silent: ['c'] }),
+      buildSurvivingData({ copies: [copy('a')], empty: ['b'], silent: ['c'] }),
     ).join('\n')
+
     expect(text).toContain('a: revision 10, 5 objects')
     expect(text).toMatch(/no response +c: if you can start it/)
   })

@@ -12,7 +12,7 @@ apiserver_requested_deprecated_apis{group="x.k8s.io",removed_release="1.38",reso
 `
 
 /** A cluster with these objects of an API version that 1.37 removes. */
-const cluster = (objects: readonly string[] | undefined): StepContext => {
+const createContext = (objects: readonly string[] | undefined): StepContext => {
   const client = {
     find: async () =>
       objects && {
@@ -38,15 +38,19 @@ describe('APIs that a new version removes', () => {
   })
 
   it('prevent the upgrade only if objects of them exist', async () => {
-    const [found, ...more] = await findRemovedApiObjects(cluster(['a', 'b']), 'v1.37.3')
-    expect(found?.problem.data).toMatchObject({
+    const [refusal, ...otherRefusals] = await findRemovedApiObjects(
+      createContext(['a', 'b']),
+      'v1.37.3',
+    )
+
+    expect(refusal?.problem.data).toMatchObject({
       api: 'scheduling.k8s.io/v1alpha2',
       resource: 'podgroups',
       count: 2,
       names: 'default/a, default/b',
     })
-    expect(more).toEqual([])
-    expect(await findRemovedApiObjects(cluster([]), 'v1.37.3')).toEqual([])
-    expect(await findRemovedApiObjects(cluster(undefined), 'v1.37.3')).toEqual([])
+    expect(otherRefusals).toEqual([])
+    expect(await findRemovedApiObjects(createContext([]), 'v1.37.3')).toEqual([])
+    expect(await findRemovedApiObjects(createContext(undefined), 'v1.37.3')).toEqual([])
   })
 })

@@ -23,14 +23,14 @@ import { newStateForEachTest, root } from './state-root.js'
 newStateForEachTest()
 
 it('no command removes hosts because they are missing from the file', async () => {
-  const newest = renderInitialClusterFile({
+  const initialText = renderInitialClusterFile({
     name: 'prod',
     controlPlanes: 3,
     workers: 3,
     balancers: 2,
     zones: 3,
   })
-  const text = newest.replace(/kubernetesVersion: \S+/, 'kubernetesVersion: v1.36.3')
+  const text = initialText.replace(/kubernetesVersion: \S+/, 'kubernetesVersion: v1.36.3')
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
 
@@ -44,7 +44,7 @@ it('no command removes hosts because they are missing from the file', async () =
   writeFileSync(file, text.replace(/^.*\bw-[23]\b.*\n/gm, ''))
 
   const options = changeOptions()
-  const edited = readFileSync(file, 'utf8')
+  const editedText = readFileSync(file, 'utf8')
   const commands = {
     apply: () => apply(file, options),
     'machine add': async () =>
@@ -58,17 +58,17 @@ it('no command removes hosts because they are missing from the file', async () =
     upgrade: () => upgrade(file, options),
   }
 
-  const missing = async (command: Promise<unknown>) =>
+  const captureMissingNames = async (command: Promise<unknown>) =>
     (await thrownBy(command)).find(({ code }) => code === 'Q4084')?.data.names
 
-  for (const [verb, command] of Object.entries(commands)) {
-    expect(await missing(command()), verb).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)
+  for (const [commandName, command] of Object.entries(commands)) {
+    expect(await captureMissingNames(command()), commandName).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)
   }
-  expect(await missing(applyMachineChange(await prepareRemove(file, ['w-2']), options))).toMatch(
-    /^w-3 \(.*\)$/,
-  )
+  expect(
+    await captureMissingNames(applyMachineChange(await prepareRemove(file, ['w-2']), options)),
+  ).toMatch(/^w-3 \(.*\)$/)
   expect(hosts.others().filter((request) => /^(write|upload) /.test(request))).toEqual([])
-  expect(readFileSync(file, 'utf8')).toBe(edited)
+  expect(readFileSync(file, 'utf8')).toBe(editedText)
 })
 
 it('a machine that only an unfinished change has added can be removed by its name', async () => {
@@ -96,6 +96,7 @@ it('a machine that only an unfinished change has added can be removed by its nam
   writeFileSync(state.served, '')
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text)
+
   expect((await prepareRemove(file, ['w-9'])).target.cluster.machines).toEqual(cluster.machines)
   await expect(prepareRemove(file, ['w-8'])).rejects.toMatchObject({ problem: { code: 'Q4030' } })
 })
@@ -168,6 +169,7 @@ it('with dual stack, a new host does not inherit the IPv6 address of the previou
   )
 
   mkdirSync(getStateDir('prod', 'hosts').dir, { recursive: true })
+
   const [refusal] = await thrownBy(prepareMove(file, 'cp-1', '10.99.0.22'))
   expect(refusal?.data.remedy).toBe('write --address 10.99.0.22,IPV6')
   await expect(prepareMove(file, 'cp-1', '10.99.0.22,fd00::22')).resolves.toMatchObject({

@@ -48,7 +48,7 @@ const applied: ChangeRecord = {
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
   writeFileSync(join(root, 'etcd.db'), snapshot)
-  await Promise.all(['known', 'former'].map((name) => openPki(getStateDir(name, 'hosts').pki)))
+  await Promise.all(['known', 'earlier'].map((name) => openPki(getStateDir(name, 'hosts').pki)))
   await writeApplied(getStateDir('known', 'hosts'), applied)
 })
 
@@ -58,11 +58,11 @@ afterAll(() => {
 })
 
 /** Backs up a cluster called `cluster` with the CAs of the cluster `from`. Returns the path. */
-const backup = async (
+const writeBackup = async (
   cluster: string,
   from: string,
   versions: Partial<Manifest['versions']> = {},
-  records: { applied?: Partial<Cluster>; begun?: Partial<Cluster> } = {},
+  records: { applied?: Partial<Cluster>; unfinished?: Partial<Cluster> } = {},
 ): Promise<string> => {
   const cas = await exportCAs(getStateDir(from, 'hosts').pki)
 
@@ -77,10 +77,10 @@ const backup = async (
 
   const texts = {
     'applied.json': record(1, records.applied),
-    ...(records.begun ? { 'intended.json': record(2, records.begun) } : {}),
+    ...(records.unfinished ? { 'intended.json': record(2, records.unfinished) } : {}),
   }
 
-  const digestOf = (bytes: Buffer) => ({
+  const computeDigest = (bytes: Buffer) => ({
     bytes: bytes.length,
     sha256: createHash('sha256').update(bytes).digest('hex'),
   })
@@ -94,8 +94,8 @@ const backup = async (
     versions: { quorate: '0.1.0', kubernetes: 'v1.36.3', etcd: '3.6.16', ...versions },
     etcd: { revision: 5, hash: 'ff', compactRevision: 1, objects: 3, machine: 'cp-1' },
     files: {
-      'applied.json': digestOf(Buffer.from(texts['applied.json'])),
-      'etcd.db': digestOf(snapshot),
+      'applied.json': computeDigest(Buffer.from(texts['applied.json'])),
+      'etcd.db': computeDigest(snapshot),
     },
   }
 
@@ -108,13 +108,14 @@ const backup = async (
   return join(root, name)
 }
 
-const codeOf = (work: Promise<unknown>): Promise<string> =>
+const captureErrorCode = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error) => error.problem?.code ?? String(error),
   )
 
-const decrypted = (): string[] => readdirSync(root).filter((name) => name.startsWith('restore'))
+const listDecryptedFiles = (): string[] =>
+  readdirSync(root).filter((name) => name.startsWith('restore'))
 
 it('an interrupted restore to new machines continues there, without the file', async () => {
   const machines = demo.machines.map((machine) => ({
@@ -131,43 +132,51 @@ it('an interrupted restore to new machines continues there, without the file', a
     cluster: { ...demo, name: 'moved', machines },
   })
 
-  const opened = await openBackup(await backup('moved', 'former'), undefined, options)
-  await opened.discard()
+  const openedBackup = await openBackup(await writeBackup('moved', 'earlier'), undefined, options)
+  await openedBackup.discard()
   rmSync(state.dir, { recursive: true })
-  expect(opened.target.cluster.machines).toEqual(machines)
+
+  expect(openedBackup.target.cluster.machines).toEqual(machines)
 })
 
 describe('a cluster that is known only from its backup', () => {
-  const restored = async (...given: Parameters<typeof backup>) => {
+  const readClusterFromBackup = async (...args: Parameters<typeof writeBackup>) => {
     const notes: unknown[] = []
     const emit: ApplyOptions['emit'] = (body) => notes.push(body)
-    const opened = await openBackup(await backup(...given), undefined, { ...options, emit })
-    await opened.discard()
+    const openedBackup = await openBackup(await writeBackup(...args), undefined, {
+      ...options,
+      emit,
+    })
+    await openedBackup.discard()
 
-    return { ...opened.target.cluster, notes: JSON.stringify(notes) }
+    return { ...openedBackup.target.cluster, notes: JSON.stringify(notes) }
   }
 
   it('is restored as after its last completed change, but with the version of an unfinished upgrade', async () => {
-    const [cp] = demo.machines
-    const begun = { kubernetesVersion: 'v1.37.3', machines: cp ? [cp] : [] }
-    const found = await restored('new', 'former', {}, { begun })
-    expect([found.kubernetesVersion, found.machines]).toEqual(['v1.37.3', demo.machines])
-    expect(found.notes).toContain(
+    const [firstMachine] = demo.machines
+    const unfinished = {
+      kubernetesVersion: 'v1.37.3',
+      machines: firstMachine ? [firstMachine] : [],
+    }
+    const cluster = await readClusterFromBackup('new', 'earlier', {}, { unfinished })
+
+    expect([cluster.kubernetesVersion, cluster.machines]).toEqual(['v1.37.3', demo.machines])
+    expect(cluster.notes).toContain(
       'the change by ann@desk from 2026-12-16 10:15 UTC was not completed',
     )
-    expect((await restored('new', 'former')).notes).toBe('[]')
+    expect((await readClusterFromBackup('new', 'earlier')).notes).toBe('[]')
   })
 
-  it('is reached with the keys of this computer if it does not have those of the other one', async () => {
+  it('is reached with the local SSH files if those of the other computer are missing', async () => {
     const ssh = {
       user: 'root',
       identityFile: join(root, 'etcd.db'),
       knownHostsFile: '/nowhere/known_hosts',
     }
 
-    const { machines } = await restored(
+    const { machines } = await readClusterFromBackup(
       'new',
-      'former',
+      'earlier',
       {},
       { applied: { machines: demo.machines.map((machine) => ({ ...machine, ssh })) } },
     )
@@ -178,8 +187,11 @@ describe('a cluster that is known only from its backup', () => {
   it('gets the version that wrote the data, also if it is not pinned', async () => {
     const versions = { kubernetes: 'v1.36.1' }
     expect(
-      (await restored('new', 'former', versions, { applied: { kubernetesVersion: 'v1.36.1' } }))
-        .kubernetesVersion,
+      (
+        await readClusterFromBackup('new', 'earlier', versions, {
+          applied: { kubernetesVersion: 'v1.36.1' },
+        })
+      ).kubernetesVersion,
     ).toBe('v1.36.1')
   })
 })
@@ -187,9 +199,9 @@ describe('a cluster that is known only from its backup', () => {
 it('a restore leaves out workers and load balancers that do not respond, but no machine with the data of the cluster', async () => {
   let nowMs = 0
   const clock = { nowMs: () => nowMs, sleep: async (ms: number) => (nowMs += ms) }
-  const silent = ['w-1', 'lb-2', 'cp-1']
+  const unreachable = ['w-1', 'lb-2', 'cp-1']
   const fleet = fakeFleet(demo.machines, (_, { name }) => {
-    if (silent.includes(name)) throw problemError('ssh-connection-failed')
+    if (unreachable.includes(name)) throw problemError('ssh-connection-failed')
     return {}
   })
 
@@ -204,23 +216,28 @@ it('a restore leaves out workers and load balancers that do not respond, but no 
 it('a restored cluster begins above every revision that clients have seen', () => {
   const etcd = { revision: 500, hash: '', compactRevision: 1, objects: 1, machine: 'cp-1' }
 
-  const first = (revision: number, nowMs: number, present?: number): number => {
-    const now =
+  const getFirstRevision = (revision: number, nowMs: number, present?: number): number => {
+    const liveState =
       present === undefined ? {} : { present: { revision: present, objects: 1, machine: 'cp-1' } }
     return (
       revision +
-      getRevisionBump({ manifest: { etcd: { ...etcd, revision } } as Manifest, ...now }, nowMs)
+      getRevisionBump(
+        { manifest: { etcd: { ...etcd, revision } } as Manifest, ...liveState },
+        nowMs,
+      )
     )
   }
 
   const nowMs = Date.now()
-  const once = first(500, nowMs)
+  const firstRevision = getFirstRevision(500, nowMs)
   // The same backup is restored again a minute later. Meanwhile, there were 50,000 writes.
-  expect(first(500, nowMs + 60_000)).toBeGreaterThan(once + 50_000)
-  expect(first(500, nowMs, once + 50_000)).toBeGreaterThan(once + 50_000)
+  expect(getFirstRevision(500, nowMs + 60_000)).toBeGreaterThan(firstRevision + 50_000)
+  expect(getFirstRevision(500, nowMs, firstRevision + 50_000)).toBeGreaterThan(
+    firstRevision + 50_000,
+  )
   // The clock of this computer is wrong.
-  expect(first(once, 0)).toBeGreaterThan(once)
-  expect(Number.isSafeInteger(once)).toBe(true)
+  expect(getFirstRevision(firstRevision, 0)).toBeGreaterThan(firstRevision)
+  expect(Number.isSafeInteger(firstRevision)).toBe(true)
 })
 
 it('a restore to another version of Kubernetes shows it before the user confirms', () => {
@@ -230,7 +247,7 @@ it('a restore to another version of Kubernetes shows it before the user confirms
     versions: { kubernetes: 'v1.36.3' },
   } as Manifest
 
-  const linesAt = (kubernetesVersion: string): string =>
+  const renderWarning = (kubernetesVersion: string): string =>
     renderRestoreWarning({
       name: 'backup',
       cluster: 'demo',
@@ -238,14 +255,16 @@ it('a restore to another version of Kubernetes shows it before the user confirms
       target: { cluster: { ...demo, kubernetesVersion } },
     }).join('\n')
 
-  expect(linesAt('v1.36.3')).not.toContain('v1.36.3')
-  expect(linesAt('v1.37.3')).toContain('will run Kubernetes v1.37.3')
+  expect(renderWarning('v1.36.3')).not.toContain('v1.36.3')
+  expect(renderWarning('v1.37.3')).toContain('will run Kubernetes v1.37.3')
 })
 
 describe('a restore is refused before any change', () => {
   it('if the backup is of another cluster, or of a previous one with the same name', async () => {
     const code = problemCodes['backup-of-another-cluster']
-    expect(await codeOf(openBackup(await backup('known', 'former'), undefined, options))).toBe(code)
+    expect(
+      await captureErrorCode(openBackup(await writeBackup('known', 'earlier'), undefined, options)),
+    ).toBe(code)
 
     const file = join(root, 'known.yaml')
     const machine =
@@ -256,18 +275,22 @@ describe('a restore is refused before any change', () => {
       `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: known }\n${spec}\n`,
     )
 
-    expect(await codeOf(openBackup(await backup('other', 'former'), file, options))).toBe(code)
-    expect(decrypted()).toEqual([])
+    expect(
+      await captureErrorCode(openBackup(await writeBackup('other', 'earlier'), file, options)),
+    ).toBe(code)
+    expect(listDecryptedFiles()).toEqual([])
   })
 
   it('if a newer or much older version of etcd or Kubernetes wrote the data', async () => {
     const code = problemCodes['backup-version-unsupported']
     for (const versions of [{ etcd: '3.9.0' }, { etcd: '3.4.0' }, { kubernetes: 'v1.99.0' }]) {
       expect(
-        await codeOf(openBackup(await backup('new', 'former', versions), undefined, options)),
+        await captureErrorCode(
+          openBackup(await writeBackup('new', 'earlier', versions), undefined, options),
+        ),
       ).toBe(code)
     }
-    expect(decrypted()).toEqual([])
+    expect(listDecryptedFiles()).toEqual([])
   })
 
   it('if machines that are not in the file would continue the previous cluster', async () => {
@@ -275,28 +298,32 @@ describe('a restore is refused before any change', () => {
     writeFileSync(state.served, '')
 
     // Every host responds and belongs to the cluster.
-    const own = caDigest((await readCertificate(state.pki)) ?? '')
-    writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\necho CA ${own}\n`, {
+    const digest = caDigest((await readCertificate(state.pki)) ?? '')
+    writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\necho authority ${digest}\n`, {
       mode: 0o755,
     })
     vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
     const code = problemCodes['machines-not-in-file']
     expect(
-      await codeOf(openBackup(await backup('known', 'known'), join(root, 'known.yaml'), options)),
+      await captureErrorCode(
+        openBackup(await writeBackup('known', 'known'), join(root, 'known.yaml'), options),
+      ),
     ).toBe(code)
 
     rmSync(state.served)
   })
 
   it('if the name of the cluster was not typed', async () => {
-    for (const typed of [undefined, 'known', '']) {
-      const opened = await openBackup(await backup('new', 'former'), undefined, options)
-      expect(decrypted()).toHaveLength(1)
-      expect(await codeOf(restore(opened, typed, options))).toBe(problemCodes['name-not-confirmed'])
-      expect(decrypted()).toEqual([])
+    for (const confirmation of [undefined, 'known', '']) {
+      const openedBackup = await openBackup(await writeBackup('new', 'earlier'), undefined, options)
+      expect(listDecryptedFiles()).toHaveLength(1)
+      expect(await captureErrorCode(restore(openedBackup, confirmation, options))).toBe(
+        problemCodes['name-not-confirmed'],
+      )
+      expect(listDecryptedFiles()).toEqual([])
     }
 
-    expect(readdirSync(join(root, 'clusters')).sort()).toEqual(['former', 'known'])
+    expect(readdirSync(join(root, 'clusters')).sort()).toEqual(['earlier', 'known'])
   })
 })

@@ -12,7 +12,7 @@ it('ends a rotation when no certificate of the previous CA is left, in whatever 
   const dir = await mkdtemp(join(tmpdir(), 'quorate-rotate-'))
   const pki = join(dir, 'pki')
 
-  const certificates = async () => {
+  const listCertificates = async () => {
     const cluster = stacked()
     const files = await (await openPki(pki)).filesFor(cluster, named(cluster, 'w-1'))
 
@@ -25,12 +25,12 @@ it('ends a rotation when no certificate of the previous CA is left, in whatever 
   await openPki(pki)
   const rotation = await beginRotation(pki, ['ca'])
   await enterPhase(pki, rotation, 'trust', Date.now())
-  expect(findSignedByOldCAs(await certificates(), rotation)).toEqual([
+  expect(findSignedByOldCAs(await listCertificates(), rotation)).toEqual([
     '/var/lib/kubelet/pki/kubelet.crt',
   ])
 
   await enterPhase(pki, rotation, 'issue', Date.now())
-  expect(findSignedByOldCAs(await certificates(), rotation)).toEqual([])
+  expect(findSignedByOldCAs(await listCertificates(), rotation)).toEqual([])
 
   await rm(dir, { recursive: true, force: true })
 })

@@ -10,26 +10,27 @@ import { newStateForEachTest, root } from './state-root.js'
 describe('a command for a lab that does not run', () => {
   newStateForEachTest()
   const cluster = { ...defaultCluster(), name: 't-nowhere' }
-  const problem = async () =>
+  const captureProblem = async () =>
     (await faultOf(requireRunning(createTarget(cluster, 'lab'), 'ssh --file NAME cp-1'))).problem
 
-  const built = (dir: string): void => {
+  const recordCluster = (dir: string): void => {
     mkdirSync(join(root, dir), { recursive: true })
     writeFileSync(join(root, dir, 'cluster.json'), '')
   }
 
   it('lists the clusters that run, with the next command', async () => {
-    built('clusters/prod')
-    // A lab that ended when the computer was shut down.
-    built('labs/t-ended/cluster')
-    expect(await problem()).toMatchObject({
+    recordCluster('clusters/prod')
+    // A lab that stopped when the computer was shut down.
+    recordCluster('labs/t-ended/cluster')
+
+    expect(await captureProblem()).toMatchObject({
       code: 'Q3512',
       data: { running: 'prod', command: 'ssh --file prod cp-1' },
     })
   })
 
   it('reports that the lab does not run if there is no other cluster', async () => {
-    expect(await problem()).toMatchObject({ code: 'Q3505', data: { cluster: 't-nowhere' } })
+    expect(await captureProblem()).toMatchObject({ code: 'Q3505', data: { cluster: 't-nowhere' } })
   })
 
   it('accepts existing hosts', async () => {

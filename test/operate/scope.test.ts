@@ -16,7 +16,7 @@ import { changeOf, newStateForEachTest } from './state-root.js'
 newStateForEachTest()
 const cluster = defaultCluster()
 
-const edited = {
+const editedCluster = {
   ...cluster,
   kubernetesVersion: 'v1.36.3',
   machines: cluster.machines.slice(0, -1),
@@ -36,13 +36,13 @@ describe('the add-ons in the plan of a command', () => {
     addons: { localStorage: true },
   }
 
-  const all = ['addons/built-in', 'addons/charts', 'addons/manifests', 'cluster/plugin']
+  const addonSteps = ['addons/built-in', 'addons/charts', 'addons/manifests', 'cluster/plugin']
 
   it.each([
-    ['apply', { addons: 'all' }, true, all],
+    ['apply', { addons: 'all' }, true, addonSteps],
     ['an early part of apply', { addons: 'all', goal: withAddons }, true, ['cluster/plugin']],
     ['another command', {}, true, ['addons/built-in']],
-    ['another command that completes the first build', {}, false, all],
+    ['another command that completes the first build', {}, false, addonSteps],
     ['a recovery', { addons: 'none' }, true, ['cluster/plugin']],
   ])('%s', async (_, options, isBuilt, expected) => {
     const world = fakeWorld(withAddons)
@@ -53,7 +53,9 @@ describe('the add-ons in the plan of a command', () => {
 
       const { steps } = await planCluster(session, createHostsProvider(session.fleet), options)
       expect(
-        steps.flatMap(({ id, state }) => (all.includes(id) && state !== 'done' ? [id] : [])).sort(),
+        steps
+          .flatMap(({ id, state }) => (addonSteps.includes(id) && state !== 'done' ? [id] : []))
+          .sort(),
       ).toEqual(expected)
     } finally {
       world.remove()
@@ -62,8 +64,8 @@ describe('the add-ons in the plan of a command', () => {
 })
 
 describe('a command that changes only keys', () => {
-  const built = async () => {
-    const target = createTarget(edited, 'hosts')
+  const createAppliedTarget = async () => {
+    const target = createTarget(editedCluster, 'hosts')
     mkdirSync(target.state.dir, { recursive: true })
     await writeApplied(target.state, changeOf(cluster))
     return target
@@ -71,30 +73,32 @@ describe('a command that changes only keys', () => {
 
   it('keeps the version, the machines and the settings, and names the edits of the file', async () => {
     const notes = []
-    const target = await withoutOtherEdits(await built(), ({ text }) => notes.push(text))
+    const target = await withoutOtherEdits(await createAppliedTarget(), ({ text }) =>
+      notes.push(text),
+    )
     expect(target.cluster).toEqual(cluster)
 
-    for (const words of [
+    for (const expectedText of [
       'spec.kubernetesVersion',
       'spec.machines.w-2',
       'spec.kubelet',
       'quorate apply',
     ]) {
-      expect(notes.join()).toContain(words)
+      expect(notes.join()).toContain(expectedText)
     }
   })
 
-  it('tells its own interruption from that of a change of the file', async () => {
-    const target = await built()
+  it('distinguishes its own interruption from an interrupted apply', async () => {
+    const target = await createAppliedTarget()
     await writeIntended(target.state, changeOf(cluster, { generation: 2 }))
     expect(await isHalfApplied(target)).toBe(false)
 
-    await writeIntended(target.state, changeOf(edited, { generation: 3 }))
+    await writeIntended(target.state, changeOf(editedCluster, { generation: 3 }))
     expect(await isHalfApplied(target)).toBe(true)
   })
 })
 
-it('an edit of a file that a setting names is a change, but a login or a default version is none', () => {
+it('an edit of a file that a setting names is a change, but a login or a default version is not', () => {
   const withPolicy = (text) => ({ ...cluster, localFiles: { '/policy.yaml': text } })
   expect(listChangedFields(withPolicy('a'), withPolicy('b'))).toEqual(['/policy.yaml'])
 

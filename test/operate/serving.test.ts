@@ -42,9 +42,12 @@ it('a machine needs no repair because of an election', async () => {
   const connections = { etcd, apiServers: new Map([['m2', { readyz }]]) } as unknown as Parameters<
     typeof observeApi
   >[0]
-  const seen = await observeApi(connections, new Set(['m1', 'm2', 'm3']), { ...model.clock, sleep })
+  const observation = await observeApi(connections, new Set(['m1', 'm2', 'm3']), {
+    ...model.clock,
+    sleep,
+  })
 
-  expect(seen).toEqual({ impaired: new Set(), leaders: new Set(['m1']) })
+  expect(observation).toEqual({ impaired: new Set(), leads: new Set(['m1']) })
 
   model.stop('m3')
   expect(

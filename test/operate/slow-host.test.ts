@@ -13,15 +13,15 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 it('renders the files of a host only after its response, and uses its network interface', async () => {
   const cluster = defaultCluster()
 
-  const links = (address: string) =>
+  const renderLinks = (address: string) =>
     JSON.stringify([
       { ifname: 'ens7', addr_info: [{ family: 'inet', local: address, prefixlen: 22 }] },
     ])
 
-  let responses = false
+  let isResponding = false
   const fleet = fakeFleet(cluster.machines, (_, { address }) =>
-    responses
-      ? { stdout: `clock ${Date.now()}000000\nip ${links(address)}\n` }
+    isResponding
+      ? { stdout: `clock ${Date.now()}000000\nip ${renderLinks(address)}\n` }
       : { exit: 255, stderr: 'no answer within 10000 ms' },
   )
 
@@ -35,7 +35,7 @@ it('renders the files of a host only after its response, and uses its network in
     problem: { code: 'Q4012', data: { reason: 'no answer within 10000 ms' } },
   })
 
-  responses = true
+  isResponding = true
   const keepalived = (await session.ctx.desired('lb-1'))?.find(
     ({ path }) => path === '/etc/keepalived/keepalived.conf',
   )

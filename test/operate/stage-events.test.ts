@@ -10,12 +10,12 @@ it('counts parallel steps of a stage once, and not its wait for other stages', (
   } as const
 
   const steps = Object.keys(periods).map((id) => ({ id, stage: 'balancer' }))
-  const collected = collectStages(() => {})
+  const collector = collectStages(() => {})
   let nowMs = 0
 
   const emit = withStageEvents(
     { stages: [{ id: 'balancer', title: 'Load balancers' }], steps },
-    collected.emit,
+    collector.emit,
     () => nowMs,
   )
 
@@ -24,5 +24,5 @@ it('counts parallel steps of a stage once, and not its wait for other stages', (
     emit({ type: 'step.done', step, title: step, ms: toMs - fromMs, changed: true })
   }
 
-  expect(collected.stages).toEqual([{ id: 'balancer', title: 'Load balancers', ms: 550 }])
+  expect(collector.stages).toEqual([{ id: 'balancer', title: 'Load balancers', ms: 550 }])
 })

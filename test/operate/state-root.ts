@@ -21,12 +21,15 @@ export const newStateForEachTest = (): void => {
 }
 
 /** The record of a change of this cluster. */
-export const changeOf = (cluster: Cluster, more: Partial<ChangeRecord> = {}): ChangeRecord => ({
+export const changeOf = (
+  cluster: Cluster,
+  overrides: Partial<ChangeRecord> = {},
+): ChangeRecord => ({
   v: 1,
   generation: 1,
   at: '2026-12-24T10:00:00Z',
   by: 'ann@desk',
   certificates: '',
   cluster,
-  ...more,
+  ...overrides,
 })

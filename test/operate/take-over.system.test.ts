@@ -14,7 +14,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { takeOverDiscovered } from '../../src/features/takeover/operate/take-over.js'
 import { FakeMachine } from '../../src/machine/fake.js'
-import { getProblemTexts as words } from '../../src/model/codes.js'
+import { getProblemTexts } from '../../src/model/codes.js'
 import { getStateDir } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/cas.js'
 import { startRun } from '../../src/run/journal.js'
@@ -22,15 +22,15 @@ import { kubeadmCluster } from '../features/takeover/adopt/survey.js'
 import { directoryWith, kinds, madeByOpenssl } from '../pki/foreign.js'
 
 let root = ''
-const here = (...names: string[]): string => join(root, 'here', ...names)
+const workPath = (...names: string[]): string => join(root, 'here', ...names)
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-take-over-'))
-  mkdirSync(here())
+  mkdirSync(workPath())
   vi.stubEnv('QUORATE_STATE', join(root, 'state'))
-  vi.spyOn(process, 'cwd').mockReturnValue(here())
+  vi.spyOn(process, 'cwd').mockReturnValue(workPath())
 
-  // No host responds after the survey, so the command ends before it writes its records.
+  // No host responds after discovery, so the command fails before it writes its records.
   writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 })
@@ -41,7 +41,7 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-const keys = () => directoryWith(madeByOpenssl(root, kinds.Ed25519))
+const generateKeys = () => directoryWith(madeByOpenssl(root, kinds.Ed25519))
 
 /** Returns the problems of the command. */
 const adopt = async (
@@ -60,35 +60,39 @@ const adopt = async (
     discovery,
     { hosts: discovery.hosts as never, getMachine: () => machine },
     request,
-  ).catch((one) => one)
+  ).catch((failure) => failure)
 
-  return (error.errors ?? [error]).map(({ problem }) => ({ code: problem.code, ...words(problem) }))
+  return (error.errors ?? [error]).map(({ problem }) => ({
+    code: problem.code,
+    ...getProblemTexts(problem),
+  }))
 }
 
 it('names all obstacles, also those of keys and of the rules for cluster files, offers --observe, and writes nothing', async () => {
   const cluster = kubeadmCluster()
   cluster.addFlags('kube-apiserver', '--anonymous-auth=false')
   cluster.node('w-1').status.nodeInfo.containerRuntimeVersion = 'docker://27.0.0'
-  expect(await adopt(cluster, { ...keys(), 'ca.key': undefined })).toMatchObject([
+
+  expect(await adopt(cluster, { ...generateKeys(), 'ca.key': undefined })).toMatchObject([
     { code: 'Q8501', message: expect.stringContaining('external CA') },
     { code: 'Q8501', message: expect.stringContaining('Docker Engine') },
     { code: 'Q8501', message: expect.stringContaining('anonymous') },
     { code: 'Q8502', remedy: expect.stringContaining('quorate adopt --observe root@cp-1') },
   ])
-  expect(readdirSync(here())).toEqual([])
+  expect(readdirSync(workPath())).toEqual([])
   expect(existsSync(getStateDir('kubernetes', 'hosts').dir)).toBe(false)
 })
 
-it('continues with its own files, replaces none of the user, and keeps secrets in the state directory', async () => {
+it('reuses its own files, overwrites no file of the user, and keeps secrets in the state directory', async () => {
   const cluster = kubeadmCluster()
   cluster.addFlags('kube-apiserver', '--token-auth-file=/etc/kubernetes/pki/tokens.csv')
 
-  const files = { ...keys(), 'tokens.csv': 'hunter2,anna,1\n' }
+  const files = { ...generateKeys(), 'tokens.csv': 'hunter2,anna,1\n' }
   const state = getStateDir('kubernetes', 'hosts')
   for (const _ of [1, 2]) {
     expect(await adopt(cluster, files)).toMatchObject([{ code: expect.stringMatching(/^Q30/) }])
   }
-  expect(readdirSync(here())).toEqual(['kubernetes.yaml'])
+  expect(readdirSync(workPath())).toEqual(['kubernetes.yaml'])
   expect(await readCertificate(state.pki)).toBe(files['ca.crt'])
 
   const copy = join(state.dir, 'kubernetes-files', 'token-auth.csv')
@@ -96,13 +100,13 @@ it('continues with its own files, replaces none of the user, and keeps secrets i
     files['tokens.csv'],
     0o600,
   ])
-  expect(readFileSync(here('kubernetes.yaml'), 'utf8')).toContain(copy)
+  expect(readFileSync(workPath('kubernetes.yaml'), 'utf8')).toContain(copy)
 
-  appendFileSync(here('kubernetes.yaml'), '# mine\n')
+  appendFileSync(workPath('kubernetes.yaml'), '# mine\n')
   await adopt(cluster, files)
-  expect(readdirSync(here())).toEqual(['kubernetes-2.yaml', 'kubernetes.yaml'])
-  expect(readFileSync(here('kubernetes.yaml'), 'utf8')).toContain('# mine')
+  expect(readdirSync(workPath())).toEqual(['kubernetes-2.yaml', 'kubernetes.yaml'])
+  expect(readFileSync(workPath('kubernetes.yaml'), 'utf8')).toContain('# mine')
 
-  expect(await adopt(kubeadmCluster(), keys())).toMatchObject([{ code: 'Q8503' }])
+  expect(await adopt(kubeadmCluster(), generateKeys())).toMatchObject([{ code: 'Q8503' }])
   expect(await readCertificate(state.pki)).toBe(files['ca.crt'])
 }, 120_000)

@@ -13,7 +13,7 @@ import { changeOf, newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()
 
-it('tells that a machine is not the name of a cluster', async () => {
+it('reports that a machine name is not a cluster name', async () => {
   await expect(findTarget('cp-1', () => {})).rejects.toMatchObject({
     problem: { code: 'Q4909', data: { name: 'cp-1' } },
   })
@@ -30,16 +30,16 @@ it('finds a cluster by name, even if there is a directory with this name', async
 })
 
 /** A cluster in service whose last change was not completed. */
-const interrupted = async (before: Cluster, begun: Cluster): Promise<void> => {
+const recordInterruptedChange = async (applied: Cluster, unfinished: Cluster): Promise<void> => {
   const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   writeFileSync(state.served, '')
-  await writeApplied(state, changeOf(before))
+  await writeApplied(state, changeOf(applied))
 
-  const [from, to] = [before, begun].map((one) => one.kubernetesVersion)
+  const [from, to] = [applied, unfinished].map((cluster) => cluster.kubernetesVersion)
   await writeIntended(
     state,
-    changeOf(begun, {
+    changeOf(unfinished, {
       generation: 2,
       ...(from && to && from !== to ? { versionChange: { from, to, ended: false } } : {}),
     }),
@@ -49,13 +49,14 @@ const interrupted = async (before: Cluster, begun: Cluster): Promise<void> => {
 const running: Cluster = { ...defaultCluster(), name: 'prod', kubernetesVersion: 'v1.36.3' }
 
 it('a command that builds a cluster by its name continues an unfinished upgrade, others use the last completed change', async () => {
-  await interrupted(running, { ...running, kubernetesVersion: 'v1.37.3' })
+  await recordInterruptedChange(running, { ...running, kubernetesVersion: 'v1.37.3' })
+
   expect((await prepareReplace('prod', 'cp-2')).target.cluster.kubernetesVersion).toBe('v1.37.3')
   expect((await findRunningTarget('prod', () => {})).cluster.kubernetesVersion).toBe('v1.36.3')
 })
 
 it('CAs are not replaced while a machine that leaves would keep the previous ones', async () => {
-  await interrupted(running, {
+  await recordInterruptedChange(running, {
     ...running,
     machines: running.machines.filter((machine) => machine.name !== 'w-2'),
   })
@@ -69,18 +70,18 @@ it.each([
   ['certs rotate-ca', () => rotateCAs('prod', undefined, 'prod', changeOptions())],
   ['secrets rotate-key', () => rotateKey('prod', changeOptions())],
 ])(
-  '%s does not try a setting again at which a change has stopped, but continues its own work',
+  '%s does not retry a setting at which a change has stopped, but resumes its own work',
   async (_, command) => {
     fakeHosts(withoutFacts)
 
-    const codesAfter = async (begun) => {
-      await interrupted(running, begun)
+    const captureCodes = async (unfinished) => {
+      await recordInterruptedChange(running, unfinished)
       return (await thrownBy(command())).map(({ code }) => code)
     }
 
     expect(
-      await codesAfter({ ...running, kubelet: { config: { resolvConf: '/absent' } } }),
+      await captureCodes({ ...running, kubelet: { config: { resolvConf: '/absent' } } }),
     ).toContain('Q4448')
-    expect(await codesAfter(running)).not.toContain('Q4448')
+    expect(await captureCodes(running)).not.toContain('Q4448')
   },
 )

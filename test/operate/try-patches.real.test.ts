@@ -8,22 +8,22 @@ import { stacked } from '../render/clusters.js'
 const kubeadm = join(dirname(apiServerBinary() ?? '/none'), 'kubeadm')
 
 it.skipIf(!apiServerBinary())('the real kubeadm names the patch that it cannot apply', async () => {
-  const [good, bad] = ['/kube-apiserver0+json.json', '/kube-scheduler0+json.json']
+  const [validPatch, invalidPatch] = ['/kube-apiserver0+json.json', '/kube-scheduler0+json.json']
   const localFiles = {
-    [good]: JSON.stringify([{ op: 'add', path: '/metadata/labels/own', value: 'yes' }]),
-    [bad]: JSON.stringify([{ op: 'remove', path: '/spec/nothing' }]),
+    [validPatch]: JSON.stringify([{ op: 'add', path: '/metadata/labels/own', value: 'yes' }]),
+    [invalidPatch]: JSON.stringify([{ op: 'remove', path: '/spec/nothing' }]),
   }
 
-  const rejected = (...patches: string[]) =>
-    localScratchRunner({ kubeadm })((place) =>
+  const listRejections = (...patches: string[]) =>
+    localScratchRunner({ kubeadm })((runner) =>
       validatePatches(
         { ...stacked(), localFiles, controlPlane: { patches } },
-        (program, args, more) => place.run(program, args, { ...more, allowFailure: true }),
+        (binary, args, options) => runner.run(binary, args, { ...options, allowFailure: true }),
       ),
     )
 
-  expect(await rejected(good)).toEqual([])
-  expect(await rejected(good, bad)).toMatchObject([
-    { problem: { data: { path: bad, complaint: expect.stringContaining('nothing') } } },
+  expect(await listRejections(validPatch)).toEqual([])
+  expect(await listRejections(validPatch, invalidPatch)).toMatchObject([
+    { problem: { data: { path: invalidPatch, complaint: expect.stringContaining('nothing') } } },
   ])
 })

@@ -37,35 +37,35 @@ import { writeReadyKeys } from '../pki/ready.js'
 import { named, stacked } from '../render/clusters.js'
 
 /** What guest/observe/owner.sh prints. */
-const ownerOf = (_: string, { files }: FakeMachine): { stdout: string } => {
-  const text = (name: string): string | undefined =>
+const respondWithOwner = (_: string, { files }: FakeMachine): { stdout: string } => {
+  const readText = (name: string): string | undefined =>
     files.get(`/etc/quorate/${name}`)?.content.toString()
 
-  const records = ['applied', 'intended'].flatMap((one) =>
-    text(`${one}.json`) ? [`${one} ${text(`${one}.json`)}`] : [],
+  const records = ['applied', 'intended'].flatMap((kind) =>
+    readText(`${kind}.json`) ? [`${kind} ${readText(`${kind}.json`)}`] : [],
   )
-  return { stdout: `${text('cluster') ?? ''}${records.join('\n')}\n` }
+  return { stdout: `${readText('cluster') ?? ''}${records.join('\n')}\n` }
 }
 
 /**
  * A machine with the keys of all CAs and one with its own: more of them would only repeat the same
  * certificates.
  */
-const small = (rest: Partial<Cluster> = {}): Cluster => {
-  const cluster = stacked(rest)
+const buildSmallCluster = (overrides: Partial<Cluster> = {}): Cluster => {
+  const cluster = stacked(overrides)
   return { ...cluster, machines: [named(cluster, 'cp-1'), named(cluster, 'w-1')] }
 }
 
 type Operator = 'ann' | 'bob'
 let root = ''
 let fleet: Fleet
-const stateOfOperator = (who: Operator) => getStateDir('demo', 'hosts', join(root, who))
+const getOperatorState = (operator: Operator) => getStateDir('demo', 'hosts', join(root, operator))
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'quorate-operators-'))
   vi.spyOn(process, 'cwd').mockReturnValue(root)
-  fleet = fakeFleet(small().machines, ownerOf)
-  await writeReadyKeys(stateOfOperator('ann').pki)
+  fleet = fakeFleet(buildSmallCluster().machines, respondWithOwner)
+  await writeReadyKeys(getOperatorState('ann').pki)
 })
 
 afterEach(() => {
@@ -75,29 +75,29 @@ afterEach(() => {
 })
 
 /**
- * Applies a file as far as operators share it: checks, records and keys. Returns the number of
- * changed files.
+ * Runs the parts of an apply that concern other operators: the ownership check, records and keys.
+ * Returns the number of changed files.
  */
-const apply = async (who: Operator, given?: Cluster): Promise<number> => {
-  const state = stateOfOperator(who)
-  const cluster = given ?? (await readApplied(state))?.cluster ?? small()
+const apply = async (operator: Operator, desired?: Cluster): Promise<number> => {
+  const state = getOperatorState(operator)
+  const cluster = desired ?? (await readApplied(state))?.cluster ?? buildSmallCluster()
   await requireOwnership({ cluster, fleet, state })
 
   const pki = await openPki(state.pki)
   await recordIntended({ cluster, fleet, state })
 
-  const written = cluster.machines.map(async ({ name }) =>
+  const writes = cluster.machines.map(async ({ name }) =>
     fleet.machine(name).write(await pki.filesFor(cluster, named(cluster, name))),
   )
-  const changed = (await Promise.all(written)).flat().length
+  const changedCount = (await Promise.all(writes)).flat().length
   await recordApplied({ cluster, fleet, state })
 
-  return changed
+  return changedCount
 }
 
 /** Returns the notes for the operator. */
-const adopt = async (who: Operator): Promise<string[]> => {
-  vi.stubEnv('QUORATE_STATE', join(root, who))
+const adopt = async (operator: Operator): Promise<string[]> => {
+  vi.stubEnv('QUORATE_STATE', join(root, operator))
   const notes: string[] = []
   const emit = (body: EventBody): void => void (body.type === 'note' && notes.push(body.text))
 
@@ -111,63 +111,63 @@ const adopt = async (who: Operator): Promise<string[]> => {
 }
 
 /** Only changes the keys on the operator's computer. */
-const enter = async (
-  who: Operator,
+const enterPhases = async (
+  operator: Operator,
   name: RotationName,
   ...phases: RotationPhase[]
 ): Promise<void> => {
-  const { pki } = stateOfOperator(who)
+  const { pki } = getOperatorState(operator)
   const rotation = (await readUnfinishedRotation(pki)) ?? (await beginRotation(pki, [name]))
   for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
 }
 
-const refused = { problem: { code: 'Q4050' } }
+const refusal = { problem: { code: 'Q4050' } }
 
 it.each<RotationName>(['sa', 'ca', 'etcd/ca', 'front-proxy-ca'])(
-  'nobody puts back keys that another operator has replaced: %s',
+  'nobody reverts keys that another operator has replaced: %s',
   async (name) => {
     await apply('ann')
     await adopt('bob')
     expect([await apply('bob'), await apply('ann')], 'both have the same keys').toEqual([0, 0])
 
-    await enter('ann', name, 'trust')
+    await enterPhases('ann', name, 'trust')
     await apply('ann')
-    await expect(apply('bob')).rejects.toMatchObject(refused)
+    await expect(apply('bob')).rejects.toMatchObject(refusal)
 
     await adopt('bob')
     expect(await apply('bob')).toBe(0)
   },
 )
 
-it('nobody puts back the keys of Secrets that another operator has changed', async () => {
-  const [ann, bob] = [stateOfOperator('ann').pki, stateOfOperator('bob').pki]
-  const first = startWithKey(generateEncryptionKey())
-  await saveEncryption(ann, first)
-  await apply('ann', small({ security: { profile: 'hardened' } }))
+it('nobody reverts the Secret encryption keys that another operator has changed', async () => {
+  const [ann, bob] = [getOperatorState('ann').pki, getOperatorState('bob').pki]
+  const initialEncryption = startWithKey(generateEncryptionKey())
+  await saveEncryption(ann, initialEncryption)
+  await apply('ann', buildSmallCluster({ security: { profile: 'hardened' } }))
   await adopt('bob')
 
   expect(await apply('bob')).toBe(0)
 
-  await saveEncryption(ann, withReadKey(first, generateEncryptionKey()))
+  await saveEncryption(ann, withReadKey(initialEncryption, generateEncryptionKey()))
   await apply('ann')
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 
   await adopt('bob')
   expect(await apply('bob')).toBe(0)
   expect(await readEncryption(bob)).toEqual(await readEncryption(ann))
 })
 
-it('nobody puts back CAs that another operator has issued again', async () => {
+it('nobody reverts CAs that another operator has reissued', async () => {
   await apply('ann')
   await adopt('bob')
-  await renewCAs(stateOfOperator('ann').pki, 4000 * 86_400_000, Date.now())
+  await renewCAs(getOperatorState('ann').pki, 4000 * 86_400_000, Date.now())
   await apply('ann')
 
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 
   // Also after bob has issued his own, because nobody could work any more.
-  await renewCAs(stateOfOperator('bob').pki, 4000 * 86_400_000, Date.now())
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await renewCAs(getOperatorState('bob').pki, 4000 * 86_400_000, Date.now())
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 
   await adopt('bob')
   expect([await apply('bob'), await apply('ann')]).toEqual([0, 0])
@@ -176,13 +176,13 @@ it('nobody puts back CAs that another operator has issued again', async () => {
 it('other operators are refused as soon as a change of keys begins', async () => {
   await apply('ann')
   await adopt('bob')
-  await enter('ann', 'etcd/ca', 'trust')
-  await recordIntended({ cluster: small(), fleet, state: stateOfOperator('ann') })
+  await enterPhases('ann', 'etcd/ca', 'trust')
+  await recordIntended({ cluster: buildSmallCluster(), fleet, state: getOperatorState('ann') })
 
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 })
 
-it("nobody puts back credentials for the user's own etcd that another operator has replaced", async () => {
+it('nobody reverts credentials for an external etcd that another operator has replaced', async () => {
   const [caFile, certFile, keyFile] = ['ca', 'cert', 'key'].map((name) => join(root, name)) as [
     string,
     string,
@@ -190,7 +190,7 @@ it("nobody puts back credentials for the user's own etcd that another operator h
   ]
 
   for (const path of [caFile, certFile, keyFile]) writeFileSync(path, 'first\n')
-  const base = small({
+  const base = buildSmallCluster({
     etcd: { external: { endpoints: ['https://10.99.0.200:2379'], caFile, certFile, keyFile } },
   })
   const machines = base.machines.map((machine) => ({
@@ -204,58 +204,59 @@ it("nobody puts back credentials for the user's own etcd that another operator h
 
   writeFileSync(certFile, 'second\n')
   await apply('ann')
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 })
 
 it('records of an earlier version of quorate, without the keys, do not count as a change', async () => {
   await apply('ann')
   await adopt('bob')
 
-  const earlier = async (who: Operator): Promise<void> => {
-    const { authorities: _, ...record } = (await readApplied(stateOfOperator(who))) ?? ({} as never)
-    await writeApplied(stateOfOperator(who), record)
+  const downgradeRecord = async (operator: Operator): Promise<void> => {
+    const { authorities: _, ...record } =
+      (await readApplied(getOperatorState(operator))) ?? ({} as never)
+    await writeApplied(getOperatorState(operator), record)
   }
 
-  await earlier('ann')
-  await earlier('bob')
+  await downgradeRecord('ann')
+  await downgradeRecord('bob')
   expect([await apply('ann'), await apply('bob'), await apply('ann')]).toEqual([0, 0, 0])
-  expect(await readApplied(stateOfOperator('bob'))).toMatchObject({ generation: 1 })
+  expect(await readApplied(getOperatorState('bob'))).toMatchObject({ generation: 1 })
 
-  // A rotation is one, even if it is the first command of the new version.
-  await earlier('ann')
-  await enter('ann', 'sa', 'trust')
+  // A rotation counts as a change, even if it is the first command of the new version.
+  await downgradeRecord('ann')
+  await enterPhases('ann', 'sa', 'trust')
   await apply('ann')
-  await expect(apply('bob')).rejects.toMatchObject(refused)
+  await expect(apply('bob')).rejects.toMatchObject(refusal)
 })
 
 it.each<RotationPhase>(['trust', 'forget'])(
   'an interrupted rotation ends if another operator began one and reached phase %s',
-  async (last) => {
+  async (lastPhase) => {
     await apply('ann')
-    await enter('ann', 'ca', 'trust')
+    await enterPhases('ann', 'ca', 'trust')
     await apply('ann')
     expect(await adopt('bob')).toEqual([expect.stringContaining('quorate certs rotate-ca')])
 
-    for (const phase of rotationPhases.slice(0, rotationPhases.indexOf(last) + 1)) {
-      await enter('bob', 'ca', phase)
+    for (const phase of rotationPhases.slice(0, rotationPhases.indexOf(lastPhase) + 1)) {
+      await enterPhases('bob', 'ca', phase)
       await apply('bob')
     }
 
     await adopt('ann')
-    expect(await readUnfinishedRotation(stateOfOperator('ann').pki)).toBeUndefined()
+    expect(await readUnfinishedRotation(getOperatorState('ann').pki)).toBeUndefined()
   },
 )
 
 it('an interrupted rotation continues after a change of another operator', async () => {
   await apply('ann')
-  await enter('ann', 'sa', 'trust', 'issue')
+  await enterPhases('ann', 'sa', 'trust', 'issue')
   await apply('ann')
   await adopt('bob')
-  await apply('bob', { ...small(), dns: { replicas: 3 } })
+  await apply('bob', { ...buildSmallCluster(), dns: { replicas: 3 } })
 
   expect(await adopt('ann')).toEqual([expect.stringContaining('--only service-accounts')])
 
-  const { pki } = stateOfOperator('ann')
+  const { pki } = getOperatorState('ann')
   expect(
     await enterPhase(pki, (await readUnfinishedRotation(pki)) ?? {}, 'forget', Date.now()),
   ).toBe(true)

@@ -35,7 +35,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 const state = getStateDir('demo', 'hosts', root)
 const target = { cluster: demo, fleet: fakeFleet(demo.machines), state }
 const snapshot = join(root, 'etcd.db')
-const keys = '/etc/kubernetes/pki/encryption.yaml'
+const keysPath = '/etc/kubernetes/pki/encryption.yaml'
 
 const data: RestoredData = {
   path: snapshot,
@@ -43,23 +43,26 @@ const data: RestoredData = {
   id: 'now',
   raise: 7,
   files: [
-    { path: keys, content: 'keys of the backup', replaces: true },
+    { path: keysPath, content: 'keys of the backup', replaces: true },
     { path: '/etc/audit.yaml', content: 'old', replaces: false },
   ],
 }
 
-type Uploading = { onProgress(bytes: number): void }
-const seen: string[] = []
+type UploadOptions = { onProgress(bytes: number): void }
+const reachedStages: string[] = []
 
-const reached: OnRestoreStage = async (stage) => {
-  seen.push(stage)
+const onStage: OnRestoreStage = async (stage) => {
+  reachedStages.push(stage)
   await recordRestore(target, 'b.age', stage)
 }
 
-const withUnfinishedRestore = (to: typeof target, intent: BuildOptions, serves = false) =>
-  withRestore(to, intent, async () => serves)
+const withUnfinishedRestore = (
+  restoreTarget: typeof target,
+  intent: BuildOptions,
+  isServing = false,
+) => withRestore(restoreTarget, intent, async () => isServing)
 
-const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
+const captureErrorCode = (work: Promise<unknown>): Promise<string | undefined> =>
   work.then(
     () => undefined,
     (error) => error.problem?.code ?? String(error),
@@ -67,7 +70,7 @@ const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
 
 beforeEach(() => {
   writeFileSync(snapshot, 'data')
-  seen.length = 0
+  reachedStages.length = 0
   rmSync(state.dir, { recursive: true, force: true })
   mkdirSync(state.dir, { recursive: true })
 })
@@ -75,7 +78,7 @@ beforeEach(() => {
 describe('an interrupted restore', () => {
   const machines = ['cp-1', 'cp-2', 'cp-3']
 
-  const contextOf = (respond?: Parameters<typeof fakeFleet>[1]) => {
+  const createContext = (respond?: Parameters<typeof fakeFleet>[1]) => {
     const fleet = fakeFleet(demo.machines, respond)
     return {
       fleet,
@@ -84,33 +87,35 @@ describe('an interrupted restore', () => {
   }
 
   it('can be continued only by a restore while some machines have the previous data', async () => {
-    const { ctx, fleet } = contextOf((script, { name }) => {
-      if (script.includes('etcd/restore.sh')) expect(seen, name).toContain('stop')
+    const { ctx, fleet } = createContext((script, { name }) => {
+      if (script.includes('etcd/restore.sh')) expect(reachedStages, name).toContain('stop')
       return {}
     })
-    fleet.fakes.get('cp-1')?.files.set(keys, { content: Buffer.from('later keys'), mode: 0o600 })
+    fleet.fakes
+      .get('cp-1')
+      ?.files.set(keysPath, { content: Buffer.from('later keys'), mode: 0o600 })
     fleet.fakes
       .get('cp-1')
       ?.files.set('/etc/audit.yaml', { content: Buffer.from('later'), mode: 0o600 })
 
-    const work = buildRestoreWork(data, reached)['restore/stop']
+    const work = buildRestoreWork(data, onStage)['restore/stop']
     await Promise.all(['cp-1', 'cp-2'].map((name) => work?.run(ctx, name)))
     // With several records, the hosts and this computer could keep different ones. Then the restore
     // could not run again.
-    expect(seen).toEqual(['stop'])
+    expect(reachedStages).toEqual(['stop'])
 
     const hosts = { cluster: demo, provider: createHostsProvider(fleet), fleet, state }
-    const refused = async (kind: 'apply' | 'maintenance' | 'restore') =>
+    const listRefusals = async (kind: 'apply' | 'maintenance' | 'restore') =>
       namesOf(runIdentityGuards(await identifyMachines(hosts, { kind })))
 
-    expect([await refused('apply'), await refused('maintenance')]).toEqual([
+    expect([await listRefusals('apply'), await listRefusals('maintenance')]).toEqual([
       ['restore-unfinished'],
       ['restore-unfinished'],
     ])
-    expect(await refused('restore')).toEqual([])
+    expect(await listRefusals('restore')).toEqual([])
 
     const options = { emit: () => {}, signal: new AbortController().signal }
-    expect(await codeOf(previewChange(buildApplyProposal({}), hosts, options))).toBe(
+    expect(await captureErrorCode(previewChange(buildApplyProposal({}), hosts, options))).toBe(
       problemCodes['restore-unfinished'],
     )
 
@@ -131,15 +136,19 @@ describe('an interrupted restore', () => {
       existsSync(state.served),
     ]).toEqual([false, true])
 
-    await reached('done')
+    await onStage('done')
     expect(await withUnfinishedRestore(target, {})).toEqual({})
 
-    const textOf = async (path: string) =>
+    const readOnAllMachines = async (path: string) =>
       Promise.all(machines.map((name) => fleet.machine(name).read(path)))
 
-    expect(await textOf(keys)).toEqual(machines.map(() => 'keys of the backup'))
-    expect(await textOf(`${keys}.before-restore-now`)).toEqual(['later keys', undefined, undefined])
-    expect(await textOf('/etc/audit.yaml')).toEqual(['later', 'old', 'old'])
+    expect(await readOnAllMachines(keysPath)).toEqual(machines.map(() => 'keys of the backup'))
+    expect(await readOnAllMachines(`${keysPath}.before-restore-now`)).toEqual([
+      'later keys',
+      undefined,
+      undefined,
+    ])
+    expect(await readOnAllMachines('/etc/audit.yaml')).toEqual(['later', 'old', 'old'])
   })
 
   it('is completed machine by machine if its members already serve, although it stopped before it recorded that', async () => {
@@ -151,7 +160,7 @@ describe('an interrupted restore', () => {
   })
 
   it('is known to `check` and to other operators, who could begin a second cluster with apply', async () => {
-    const onHosts = async (): Promise<(ChangeRecord | undefined)[]> =>
+    const readHostRecords = async (): Promise<(ChangeRecord | undefined)[]> =>
       Promise.all(
         machines.map(
           async (name) =>
@@ -162,25 +171,30 @@ describe('an interrupted restore', () => {
       )
 
     await recordRestore(target, 'b.age', 'stop')
-    expect((await checkRestore(state)).map((one) => one.problem?.data.next)).toEqual([
+    expect((await checkRestore(state)).map((result) => result.problem?.data.next)).toEqual([
       'restore b.age',
     ])
 
-    const [first] = await onHosts()
-    expect((await onHosts()).map((host) => host?.restore)).toEqual(
+    const [firstRecord] = await readHostRecords()
+    expect((await readHostRecords()).map((record) => record?.restore)).toEqual(
       machines.map(() => ({ backup: 'b.age', stage: 'stop' })),
     )
 
-    // The number shows an operator who has adopted the cluster meanwhile that it has changed again.
+    // The generation shows an operator who has adopted the cluster meanwhile that it has changed
+    // again.
     await recordRestore(target, 'b.age', 'begin')
-    expect((await checkRestore(state)).map((one) => one.problem?.data.next)).toEqual(['apply'])
-    expect((await onHosts()).map((host) => host?.generation)).toEqual(
-      machines.map(() => (first?.generation ?? 0) + 1),
+    expect((await checkRestore(state)).map((result) => result.problem?.data.next)).toEqual([
+      'apply',
+    ])
+    expect((await readHostRecords()).map((record) => record?.generation)).toEqual(
+      machines.map(() => (firstRecord?.generation ?? 0) + 1),
     )
 
     await recordRestore(target, 'b.age', 'done')
     expect(await checkRestore(state)).toEqual([])
-    expect((await onHosts()).map((host) => host?.restore)).toEqual(machines.map(() => undefined))
+    expect((await readHostRecords()).map((record) => record?.restore)).toEqual(
+      machines.map(() => undefined),
+    )
   })
 
   it('does not allow changes that would leave its clients behind, when it already serves', async () => {
@@ -195,13 +209,13 @@ describe('an interrupted restore', () => {
 
     await requireSupportedChange(
       { cluster, state },
-      { stages: [], work: buildRestoreWork(data, reached) },
+      { stages: [], work: buildRestoreWork(data, onStage) },
     )
   })
 
   it('does not continue after a recovery has begun, even if that was killed', async () => {
     await recordRestore(target, 'b.age', 'begin')
-    const { ctx } = contextOf((script) => {
+    const { ctx } = createContext((script) => {
       if (script.trim().endsWith('begin_again')) throw new Error('killed')
       return { stdout: '1\n' }
     })
@@ -213,12 +227,12 @@ describe('an interrupted restore', () => {
   })
 
   it('reports how much of the backup each machine has', async () => {
-    const { ctx, fleet } = contextOf()
+    const { ctx, fleet } = createContext()
     const events: unknown[] = []
     Object.assign(fleet.fakes.get('cp-1') ?? {}, {
-      upload: async (_from: string, _to: string, { onProgress }: Uploading) => onProgress(3),
+      upload: async (_from: string, _to: string, { onProgress }: UploadOptions) => onProgress(3),
     })
-    await buildRestoreWork(data, reached)['restore/upload']?.run(
+    await buildRestoreWork(data, onStage)['restore/upload']?.run(
       { ...ctx, emit: (body) => events.push(body) },
       'cp-1',
     )
@@ -227,14 +241,15 @@ describe('an interrupted restore', () => {
   })
 
   it('is prevented if a disk is too small', async () => {
-    const { ctx } = contextOf((script) => ({
+    const { ctx } = createContext((script) => ({
       stdout: script.includes('etcd/room.sh') ? '100 700\n' : '',
     }))
+
     expect(
-      await codeOf(
-        buildRestoreWork(data, reached)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve(),
+      await captureErrorCode(
+        buildRestoreWork(data, onStage)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve(),
       ),
     ).toBe(problemCodes['machine-disk-too-small'])
-    expect(seen).toEqual([])
+    expect(reachedStages).toEqual([])
   })
 })

@@ -12,7 +12,7 @@ import { createLabProvider } from '../../src/operate/provider/lab.js'
 import { buildApplyCommand } from '../../src/operate/reconcile/apply.js'
 
 const variables = ['PATH', 'QUORATE_CACHE', 'QUORATE_STATE'] as const
-const before = variables.map((name) => process.env[name])
+const originalValues = variables.map((name) => process.env[name])
 let dir: string
 
 beforeEach(() => {
@@ -27,8 +27,8 @@ beforeEach(() => {
 
 afterEach(() => {
   for (const [i, name] of variables.entries()) {
-    if (before[i] === undefined) delete process.env[name]
-    else process.env[name] = before[i]
+    if (originalValues[i] === undefined) delete process.env[name]
+    else process.env[name] = originalValues[i]
   }
 
   rmSync(dir, { recursive: true, force: true })

@@ -19,18 +19,18 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-upload-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 /** Sparse files, so that they need no space here. */
-const file = (path: string, size: number): string => {
+const createSparseFile = (path: string, size: number): string => {
   mkdirSync(join(dir, path, '..'), { recursive: true })
   writeFileSync(join(dir, path), '')
   truncateSync(join(dir, path), size)
   return join(dir, path)
 }
 
-file('layer/usr/local/bin/kubelet', 100 * mib)
+createSparseFile('layer/usr/local/bin/kubelet', 100 * mib)
 
 const images = ['coredns', 'kube-apiserver'].map((name) => ({
   reference: `registry.k8s.io/${name}:v2`,
-  archive: file(`${name}.tar`, 50 * mib),
+  archive: createSparseFile(`${name}.tar`, 50 * mib),
   digest: `sha256:${name}`,
 }))
 
@@ -42,10 +42,10 @@ const bundle = {
 } as unknown as Bundle
 
 /**
- * Answers free-space.sh for a machine with one disk for /var/lib and another one for the operating
- * system.
+ * The output of free-space.sh for a machine with one disk for /var/lib and another one for the
+ * operating system.
  */
-const spaces = (script: string, freeMiB: number, rootFreeMiB = freeMiB): string =>
+const renderFreeSpace = (script: string, freeMiB: number, rootFreeMiB = freeMiB): string =>
   (/^folders='?([^'\n]*)/m.exec(script)?.[1] ?? '')
     .split(' ')
     .map((directory) =>
@@ -59,11 +59,16 @@ const spaces = (script: string, freeMiB: number, rootFreeMiB = freeMiB): string 
  * Uploads to a control plane with this free space and these images. Returns the scripts of the
  * import.
  */
-const upload = async (freeMiB: number, present = '', rootFreeMiB = freeMiB): Promise<string> => {
+const upload = async (
+  freeMiB: number,
+  presentImages = '',
+  rootFreeMiB = freeMiB,
+): Promise<string> => {
   const cluster = defaultCluster()
   const fleet = fakeFleet(cluster.machines, (script) => {
-    if (script.includes('free-space.sh')) return { stdout: spaces(script, freeMiB, rootFreeMiB) }
-    return script.includes('images ls 2>') ? { stdout: `REF TYPE DIGEST\n${present}` } : {}
+    if (script.includes('free-space.sh'))
+      return { stdout: renderFreeSpace(script, freeMiB, rootFreeMiB) }
+    return script.includes('images ls 2>') ? { stdout: `REF TYPE DIGEST\n${presentImages}` } : {}
   })
 
   await createBundleUploader(cluster, fleet, bundle, () => {})('cp-1')
@@ -73,19 +78,19 @@ const upload = async (freeMiB: number, present = '', rootFreeMiB = freeMiB): Pro
   return machine?.scripts.find((script) => script.includes('import-images.sh')) ?? ''
 }
 
-it('needs space only for the parts that a machine lacks', async () => {
-  // Programs, three copies of each image, and a reserve for etcd.
+it('needs space only for the parts that a machine is missing', async () => {
+  // Binaries, three copies of each image, and a reserve for etcd.
   const needMiB = 100 + 3 * 100 + 1024
   await expect(upload(needMiB - 1)).rejects.toMatchObject({
     problem: { code: 'Q4011', data: { needMiB, freeMiB: needMiB - 1 } },
   })
 
   await upload(needMiB)
-  const [first] = images
-  await upload(needMiB - 3 * 50, `old/coredns:v2 x ${first?.digest}\n`)
+  const [firstImage] = images
+  await upload(needMiB - 3 * 50, `old/coredns:v2 x ${firstImage?.digest}\n`)
 })
 
-it('leaves space on the disk of the operating system, if it is another one', async () => {
+it('leaves space on the operating system disk, if that is a separate disk', async () => {
   const data = { folder: '/', needMiB: 1124 }
   await expect(upload(5000, '', 1123)).rejects.toMatchObject({ problem: { code: 'Q4011', data } })
   await upload(5000, '', 1124)
@@ -103,11 +108,11 @@ it('pins all images of the bundle, also those that were there before', async () 
 it('uploads only missing images of a hosted control plane to a node of the host cluster, and pins all for the hosted one', async () => {
   const cluster = { ...defaultCluster(), name: 'guest', kubernetesVersion: 'v2' }
 
-  const upload = async (present: string): Promise<string> => {
+  const upload = async (presentImages: string): Promise<string> => {
     const [node] = fakeFleet(cluster.machines, (script) => {
       if (script === 'uname -m') return { stdout: process.arch }
-      if (script.includes('free-space.sh')) return { stdout: spaces(script, 5000) }
-      return script.includes('images ls 2>') ? { stdout: `REF TYPE DIGEST\n${present}` } : {}
+      if (script.includes('free-space.sh')) return { stdout: renderFreeSpace(script, 5000) }
+      return script.includes('images ls 2>') ? { stdout: `REF TYPE DIGEST\n${presentImages}` } : {}
     }).fakes.values()
     if (!node) throw new Error('no machine')
 
@@ -121,13 +126,14 @@ it('uploads only missing images of a hosted control plane to a node of the host 
   expect(script).toMatch(/^owner='?quorate-guest'?$/m)
 
   // The host cluster has the same version. Its own image may be built in another way.
-  const pinning = await upload('registry.k8s.io/kube-apiserver:v2 x sha256:other\n')
-  expect(pinning).not.toContain('.tar')
-  expect(pinning).toContain('registry.k8s.io/kube-apiserver:v2')
+  const pinScript = await upload('registry.k8s.io/kube-apiserver:v2 x sha256:other\n')
+  expect(pinScript).not.toContain('.tar')
+  expect(pinScript).toContain('registry.k8s.io/kube-apiserver:v2')
 })
 
-it('replaces only programs with another version', async () => {
-  for (const name of ['kubelet', 'containerd']) file(`release/usr/local/bin/${name}`, mib)
+it('replaces only binaries with another version', async () => {
+  for (const name of ['kubelet', 'containerd'])
+    createSparseFile(`release/usr/local/bin/${name}`, mib)
   const release = {
     ...bundle,
     layer: join(dir, 'release'),
@@ -137,21 +143,21 @@ it('replaces only programs with another version', async () => {
 
   const cluster = defaultCluster()
   const fleet = fakeFleet(cluster.machines, (script) =>
-    script.includes('free-space.sh') ? { stdout: spaces(script, 5000) } : {},
+    script.includes('free-space.sh') ? { stdout: renderFreeSpace(script, 5000) } : {},
   )
   await fleet
     .machine('w-1')
     .write([{ path: '/usr/local/share/quorate/versions', content: 'kubelet v2\ncontainerd v1\n' }])
 
-  const sent: string[] = []
+  const progressNotes: string[] = []
   await createBundleUploader(
     cluster,
     fleet,
     release,
-    (body) => void (body.type === 'step.progress' && sent.push(body.note ?? '')),
+    (body) => void (body.type === 'step.progress' && progressNotes.push(body.note ?? '')),
   )('w-1')
 
-  expect(sent).toEqual(['Debian packages', 'containerd'])
+  expect(progressNotes).toEqual(['Debian packages', 'containerd'])
 })
 
 it('has no bundle for a machine with an unsupported architecture', async () => {
@@ -169,8 +175,9 @@ it('has no bundle for a machine with an unsupported architecture', async () => {
   })
 })
 
-it('sends single programs and images, and later only what else differs', async () => {
-  for (const name of ['kubelet', 'containerd', 'runc']) file(`single/usr/local/bin/${name}`, mib)
+it('uploads selected binaries and images, and later only what else differs', async () => {
+  for (const name of ['kubelet', 'containerd', 'runc'])
+    createSparseFile(`single/usr/local/bin/${name}`, mib)
   const release = {
     ...bundle,
     layer: join(dir, 'single'),
@@ -180,7 +187,7 @@ it('sends single programs and images, and later only what else differs', async (
   const cluster = defaultCluster()
   const fleet = fakeFleet(cluster.machines, (script) => {
     if (script === 'uname -m') return { stdout: process.arch }
-    if (script.includes('free-space.sh')) return { stdout: spaces(script, 5000) }
+    if (script.includes('free-space.sh')) return { stdout: renderFreeSpace(script, 5000) }
     return script.includes('images ls -q') ? { stdout: 'registry.k8s.io/pause:1\n' } : {}
   })
 
@@ -198,19 +205,19 @@ it('sends single programs and images, and later only what else differs', async (
   // The images that are pinned stay so.
   expect(script).toContain("pinned='registry.k8s.io/pause:1\nregistry.k8s.io/coredns:v2'")
 
-  // All versions are those of the bundle now. Without the stamp, all programs would count as built
+  // All versions are those of the bundle now. Without the stamp, all binaries would count as built
   // in another way and restart.
   await machine.write([
     { path: '/usr/local/share/quorate/versions', content: versions.replace('v1', 'v2') },
   ])
 
-  const sent: string[] = []
+  const progressNotes: string[] = []
   await createBundleUploader(
     cluster,
     fleet,
     { ...release, images: [] },
-    (body) => void (body.type === 'step.progress' && sent.push(body.note ?? '')),
+    (body) => void (body.type === 'step.progress' && progressNotes.push(body.note ?? '')),
   )('w-1')
 
-  expect(sent).toEqual(['Debian packages'])
+  expect(progressNotes).toEqual(['Debian packages'])
 })

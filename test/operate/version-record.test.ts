@@ -21,42 +21,42 @@ describe('a change of the Kubernetes version', () => {
       { from: old, to: next, continues: true },
     ],
     [
-      'returns from an interrupted upgrade',
+      'rolls back an interrupted upgrade',
       old,
       record(old, next, false),
       { back: true },
       { from: next, to: old, continues: true },
     ],
     [
-      'continues this return',
+      'continues this rollback',
       old,
       record(next, old, false),
       { back: true },
       { from: next, to: old, continues: true },
     ],
     [
-      'returns from a completed upgrade',
+      'rolls back a completed upgrade',
       next,
       record(old, next, true),
       { back: true },
       { from: next, to: old, continues: false },
     ],
     [
-      'continues this return, too',
+      'continues this rollback, too',
       next,
       record(next, old, false),
       { back: true },
       { from: next, to: old, continues: true },
     ],
     [
-      'checks an upgrade after an interrupted return',
+      'checks an upgrade after an interrupted rollback',
       next,
       record(next, old, false),
       { back: false },
       { from: old, to: next, continues: false },
     ],
-  ])('%s', (_, applied, last, request, chosen) => {
-    expect(chooseVersion(applied, last, request)).toEqual(chosen)
+  ])('%s', (_, applied, lastRecord, request, expected) => {
+    expect(chooseVersion(applied, lastRecord, request)).toEqual(expected)
   })
 
   it('needs --back for an older version, even while an upgrade is interrupted', () => {

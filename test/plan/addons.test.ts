@@ -6,8 +6,8 @@ import { bootstrap } from './bootstrap.js'
 
 describe('the steps of add-ons', () => {
   const slots = expandStages(demo, [...bootstrap, addonStage])
-  const before = (id) =>
-    slots.find((slot) => slot.id === id).needs.flatMap((need) => [need, ...before(need)])
+  const listPredecessors = (id) =>
+    slots.find((slot) => slot.id === id).needs.flatMap((need) => [need, ...listPredecessors(need)])
 
   it('keep no other step waiting', () => {
     expect(slots.flatMap(({ needs }) => needs).filter((id) => id.startsWith('addons/'))).toEqual([])
@@ -15,8 +15,8 @@ describe('the steps of add-ons', () => {
 
   it('wait for the API, and not for the checks, which need a network plugin', () => {
     for (const { id } of addonStage.phases) {
-      expect(before(id)).toContain('control-plane/answer')
-      expect(before(id)).not.toContain('claims/hold')
+      expect(listPredecessors(id)).toContain('control-plane/answer')
+      expect(listPredecessors(id)).not.toContain('claims/hold')
     }
   })
 })

@@ -16,19 +16,19 @@ export const commands =
   'build add remove replace move upgrade back reboot update restore recover leave'.split(' ')
 
 /**
- * `dead` does not answer, `impaired` answers but does not serve, and a `moved` machine gets another
- * host.
+ * `dead` does not respond, `impaired` responds but does not serve, and a `moved` machine gets
+ * another host.
  */
-type State = 'healthy' | 'dead' | 'impaired' | 'new' | 'moved'
+type MachineState = 'healthy' | 'dead' | 'impaired' | 'new' | 'moved'
 
 /**
  * The states that a command accepts. `replace` gives a machine an empty host, and `move` also adds
  * and removes others.
  */
-const statesOf = (command: string): State[] => {
+const listAcceptedStates = (command: string): MachineState[] => {
   if (command === 'build') return ['new']
 
-  const joining: Record<string, State[]> = {
+  const joining: Record<string, MachineState[]> = {
     add: ['new'],
     upgrade: ['new', 'moved'],
     replace: ['moved'],
@@ -54,15 +54,17 @@ const topologies: Record<string, { required: Role[][]; rest: Partial<Cluster> }>
   hosted: { required: [['etcd'], ['worker']], rest: { hosted, balancer: 'node-local' } },
 }
 
-const hostsOf = (command: string, roles: Role[], minLength: number) =>
+const arbitraryHosts = (command: string, roles: Role[], minLength: number) =>
   fc.array(
     fc.record({
       roles: fc
         .subarray<Role>(['worker', 'balancer'])
-        .map((more) => [...new Set([...roles, ...(roles.includes('worker') ? [] : more)])]),
+        .map((extraRoles) => [
+          ...new Set([...roles, ...(roles.includes('worker') ? [] : extraRoles)]),
+        ]),
       zone: fc.constantFrom('a', 'b', 'c'),
-      state: fc.constantFrom(...statesOf(command)),
-      leaders: fc.boolean(),
+      state: fc.constantFrom(...listAcceptedStates(command)),
+      leads: fc.boolean(),
       leaves: fc.boolean(),
       /** Which of its steps interrupt something, as bits. */
       interrupts: fc.nat(2 ** 12 - 1),
@@ -84,9 +86,9 @@ export const situations = (command: string) =>
       isLab: fc.boolean(),
       hosts: fc
         .tuple(
-          ...topologies[topology].required.map((roles) => hostsOf(command, roles, 1)),
-          hostsOf(command, ['balancer'], 0),
-          hostsOf(command, ['worker'], 0),
+          ...topologies[topology].required.map((roles) => arbitraryHosts(command, roles, 1)),
+          arbitraryHosts(command, ['balancer'], 0),
+          arbitraryHosts(command, ['worker'], 0),
         )
         .map((groups) => groups.flat()),
     }),
@@ -99,34 +101,34 @@ export interface Change {
   joining: MachineSpec[]
   leaving: MachineSpec[]
   interrupts: ReadonlySet<string>
-  /** Whether the first step has ended before the second one starts. */
+  /** Whether the first step has finished before the second one starts. */
   precedes: (first: Slot, second: Slot) => boolean
 }
 
-const treeOf = (
+const buildStages = (
   command: string,
   cluster: Cluster,
   leaving: MachineSpec[],
   isLab: boolean,
   dead: string[],
 ): readonly Stage[] => {
-  const building = [
+  const buildingStages = [
     ...(leaving.length > 0 ? [buildMachineRemovalStage(cluster, leaving)] : []),
     ...(isLab ? [labStage] : []),
     ...bootstrap,
     imagesStage,
   ]
 
-  const best = cluster.machines.find(({ roles }) => roles.includes('etcd'))?.name ?? ''
+  const recoverySource = cluster.machines.find(({ roles }) => roles.includes('etcd'))?.name ?? ''
   const trees = {
     reboot: rebootStages(new Set(cluster.machines.map(({ name }) => name))),
     update: maintenanceStages('update', 'Update', 'is updated', ({ machines }) => machines),
-    restore: [...building, ...restoreStages, ...postRestoreStages],
-    recover: recoveryStages(best, dead),
+    restore: [...buildingStages, ...restoreStages, ...postRestoreStages],
+    recover: recoveryStages(recoverySource, dead),
     leave: removalStages,
   }
 
-  return trees[command] ?? building
+  return trees[command] ?? buildingStages
 }
 
 /**
@@ -134,20 +136,25 @@ const treeOf = (
  * situation.
  */
 export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change => {
-  const all = hosts.map((host, i) => ({ ...host, name: `m-${i}`, address: `10.99.0.${20 + i}` }))
+  const namedHosts = hosts.map((host, i) => ({
+    ...host,
+    name: `m-${i}`,
+    address: `10.99.0.${20 + i}`,
+  }))
   const removed = ['remove', 'move'].includes(command)
-    ? all.filter((host, i) => i > 0 && host.leaves && host.state !== 'new')
+    ? namedHosts.filter((host, i) => i > 0 && host.leaves && host.state !== 'new')
     : []
-  const machines = all.filter((host) => !removed.includes(host))
+  const machines = namedHosts.filter((host) => !removed.includes(host))
 
-  const inState = (...states: State[]) => machines.filter(({ state }) => states.includes(state))
-  const names = (some: MachineSpec[]): string[] => some.map(({ name }) => name)
+  const inState = (...states: MachineState[]) =>
+    machines.filter(({ state }) => states.includes(state))
+  const names = (specs: MachineSpec[]): string[] => specs.map(({ name }) => name)
   const cluster: Cluster = { ...demo, balancer, machines, ...topologies[topology].rest }
   const leaving = [...removed, ...inState('moved')]
 
   const expanded = expandStages(
     cluster,
-    treeOf(command, cluster, leaving, isLab, names(inState('dead'))),
+    buildStages(command, cluster, leaving, isLab, names(inState('dead'))),
     { isDowngrade: command === 'back' },
   )
 
@@ -180,17 +187,18 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   }
 
   const slots = interrupts.size > 0 ? planRollout(cluster, expanded, serving).slots : expanded
-  const earlier = new Map<string, Set<string>>()
+  const predecessors = new Map<string, Set<string>>()
   for (const { id, needs } of slots) {
-    const found = new Set<string>()
+    const ancestors = new Set<string>()
     for (const need of needs) {
-      if (!found.has(need)) for (const step of [need, ...(earlier.get(need) ?? [])]) found.add(step)
+      if (!ancestors.has(need))
+        for (const step of [need, ...(predecessors.get(need) ?? [])]) ancestors.add(step)
     }
-    earlier.set(id, found)
+    predecessors.set(id, ancestors)
   }
 
   const precedes = (first: Slot, second: Slot): boolean =>
-    earlier.get(second.id)?.has(first.id) === true
+    predecessors.get(second.id)?.has(first.id) === true
 
   return { cluster, slots, joining: inState('new', 'moved'), leaving, interrupts, precedes }
 }

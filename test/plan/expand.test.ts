@@ -21,10 +21,10 @@ const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({
   roles,
 })
 
-const cluster = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({
+const cluster = (machines: MachineSpec[], overrides: Partial<Cluster> = {}): Cluster => ({
   ...demo,
   machines,
-  ...rest,
+  ...overrides,
 })
 
 const stacked = cluster([
@@ -38,7 +38,9 @@ const stacked = cluster([
 
 describe('expand', () => {
   it('starts all control planes in parallel', () => {
-    const starts = expandStages(stacked, bootstrap).filter((s) => s.phase === 'control-plane/start')
+    const starts = expandStages(stacked, bootstrap).filter(
+      (slot) => slot.phase === 'control-plane/start',
+    )
     expect(starts).toHaveLength(3)
     for (const start of starts) {
       expect(start.needs.every((need) => need.endsWith(start.machine ?? '?'))).toBe(true)
@@ -46,16 +48,16 @@ describe('expand', () => {
   })
 
   it("runs etcd as a service only on its own machines, and not at all if it is the user's", () => {
-    const apart = cluster([
+    const separateEtcd = cluster([
       machine('e-1', 41, 'etcd'),
       machine('cp-1', 21, 'control-plane'),
       machine('w-1', 31, 'worker'),
     ])
 
-    expect(expandStages(apart, bootstrap).map((s) => s.id)).toContain('etcd/start/e-1')
-    expect(expandStages(stacked, bootstrap).some((s) => s.phase === 'etcd/start')).toBe(false)
+    expect(expandStages(separateEtcd, bootstrap).map((slot) => slot.id)).toContain('etcd/start/e-1')
+    expect(expandStages(stacked, bootstrap).some((slot) => slot.phase === 'etcd/start')).toBe(false)
 
-    const brought = cluster([machine('cp-1', 21, 'control-plane')], {
+    const externalEtcd = cluster([machine('cp-1', 21, 'control-plane')], {
       etcd: {
         external: { endpoints: ['https://e:2379'], caFile: 'a', certFile: 'b', keyFile: 'c' },
       },
@@ -63,8 +65,8 @@ describe('expand', () => {
 
     expect(
       new Set(
-        expandStages(brought, bootstrap)
-          .map((s) => s.phase)
+        expandStages(externalEtcd, bootstrap)
+          .map((slot) => slot.phase)
           .filter((id) => id.startsWith('etcd/')),
       ),
     ).toEqual(new Set(['etcd/usable']))
@@ -112,15 +114,17 @@ describe('expand', () => {
     )
     // The host cluster must respond before any machine is changed.
     expect(slots.find((slot) => slot.id === 'machines/upload/g-1')?.needs).toContain('hosted/host')
-    expect(expandStages(host, bootstrap).some((s) => s.phase.startsWith('hosted/'))).toBe(false)
+    expect(expandStages(host, bootstrap).some((slot) => slot.phase.startsWith('hosted/'))).toBe(
+      false,
+    )
   })
 
   it('ends with the checks and the placement of CoreDNS', () => {
-    for (const c of [
+    for (const spec of [
       stacked,
       cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' }),
     ]) {
-      expect(expandStages(c, bootstrap).slice(-2)).toMatchObject([
+      expect(expandStages(spec, bootstrap).slice(-2)).toMatchObject([
         { id: 'claims/hold' },
         { id: 'dns/placement', needs: ['claims/hold'] },
       ])
@@ -151,14 +155,14 @@ describe('expand', () => {
       .flat()
       .flatMap((stage) => stage.phases)
 
-    const defined = phases.map(({ id }) => id)
-    const areaOf = (id: string): string | undefined => id.split('/')[0]
-    expect([...defined].sort()).toEqual(
-      phaseIds.filter((id) => defined.map(areaOf).includes(areaOf(id))),
+    const definedIds = phases.map(({ id }) => id)
+    const getArea = (id: string): string | undefined => id.split('/')[0]
+    expect([...definedIds].sort()).toEqual(
+      phaseIds.filter((id) => definedIds.map(getArea).includes(getArea(id))),
     )
 
     for (const { id, needs } of phases) {
-      for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)
+      for (const need of needs) expect(definedIds, `a dependency of ${id}`).toContain(need.phase)
     }
   })
 

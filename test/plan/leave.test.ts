@@ -6,13 +6,13 @@ import { planRollout } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
 it('removes machines before the others delete their routes, and checks the others only after that', () => {
-  const all = defaultCluster()
-  const previous = all.machines.filter((machine) => ['cp-3', 'w-2'].includes(machine.name))
+  const fullCluster = defaultCluster()
+  const leaving = fullCluster.machines.filter((machine) => ['cp-3', 'w-2'].includes(machine.name))
   const cluster = {
-    ...all,
-    machines: all.machines.filter((machine) => !previous.includes(machine)),
+    ...fullCluster,
+    machines: fullCluster.machines.filter((machine) => !leaving.includes(machine)),
   }
-  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, previous), ...bootstrap])
+  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, leaving), ...bootstrap])
   const interrupts = new Set(['machines/configure/cp-1', 'machines/configure/lb-1'])
 
   const { slots: ordered } = planRollout(cluster, slots, {
@@ -23,8 +23,8 @@ it('removes machines before the others delete their routes, and checks the other
     movedMembers: [],
   })
 
-  const at = (id: string): number => ordered.findIndex((one) => one.id === id)
-  const steps = [
+  const findPosition = (id: string): number => ordered.findIndex((slot) => slot.id === id)
+  const removalSteps = [
     'leave/gate',
     'leave/cordon/cp-3',
     'leave/drain/w-2',
@@ -33,17 +33,17 @@ it('removes machines before the others delete their routes, and checks the other
     'leave/stop/cp-3',
   ]
 
-  const then = [
+  const rolloutSteps = [
     'gate/nodes/drain/lb-1',
     'machines/install/lb-1',
     'gate/nodes/drain/cp-1',
     'machines/install/cp-1',
   ]
 
-  const places = [...steps, ...then].map(at)
-  expect(places).not.toContain(-1)
-  expect(places).toEqual([...places].sort((a, b) => a - b))
-  expect(at('leave/retire/w-2')).toBe(-1)
+  const positions = [...removalSteps, ...rolloutSteps].map(findPosition)
+  expect(positions).not.toContain(-1)
+  expect(positions).toEqual([...positions].sort((a, b) => a - b))
+  expect(findPosition('leave/retire/w-2')).toBe(-1)
   // If the pods of one machine cannot move, no other machine is cordoned either.
   expect(slots.find((slot) => slot.id === 'leave/cordon/cp-3')?.needs).toEqual([
     'leave/obstacles/cp-3',
@@ -52,25 +52,27 @@ it('removes machines before the others delete their routes, and checks the other
 })
 
 it('removes one machine after another, and checks the remaining ones before each', () => {
-  const all = defaultCluster()
-  const previous = all.machines.filter((machine) => ['cp-2', 'cp-3', 'w-2'].includes(machine.name))
+  const fullCluster = defaultCluster()
+  const leaving = fullCluster.machines.filter((machine) =>
+    ['cp-2', 'cp-3', 'w-2'].includes(machine.name),
+  )
   const cluster = {
-    ...all,
-    machines: all.machines.filter((machine) => !previous.includes(machine)),
+    ...fullCluster,
+    machines: fullCluster.machines.filter((machine) => !leaving.includes(machine)),
   }
-  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, previous)])
+  const slots = expandStages(cluster, [buildMachineRemovalStage(cluster, leaving)])
 
-  const needsOf = (id: string): string[] => slots.find((slot) => slot.id === id)?.needs ?? []
-  const before = (id: string, other: string): boolean =>
-    needsOf(id).some((need) => need === other || before(need, other))
+  const listNeeds = (id: string): string[] => slots.find((slot) => slot.id === id)?.needs ?? []
+  const dependsOn = (id: string, otherId: string): boolean =>
+    listNeeds(id).some((need) => need === otherId || dependsOn(need, otherId))
 
   for (const [name, next] of [
     ['cp-2', 'cp-3'],
     ['cp-3', 'w-2'],
   ]) {
-    expect(before(`leave/turn/${next}`, `leave/stop/${name}`)).toBe(true)
-    expect(before(`leave/end/${next}`, `leave/turn/${next}`)).toBe(true)
+    expect(dependsOn(`leave/turn/${next}`, `leave/stop/${name}`)).toBe(true)
+    expect(dependsOn(`leave/end/${next}`, `leave/turn/${next}`)).toBe(true)
   }
 
-  expect(before('leave/end/cp-2', 'leave/turn/cp-2')).toBe(true)
+  expect(dependsOn('leave/end/cp-2', 'leave/turn/cp-2')).toBe(true)
 })

@@ -15,7 +15,7 @@ import { bootstrap } from './bootstrap.js'
 const cluster = defaultCluster()
 const slots = expandStages(cluster, bootstrap)
 
-const nobody: ServingState = {
+const steadyState: ServingState = {
   interrupts: new Set(),
   impaired: [],
   leaders: [],
@@ -27,25 +27,30 @@ const restarts = (...machines: string[]): ReadonlySet<string> =>
   new Set(machines.map((name) => `control-plane/start/${name}`))
 
 /** All steps that must be done before a step. */
-const before = (all: readonly Slot[], id: string): Set<string> => {
-  const found = new Set<string>()
+const findPredecessors = (allSlots: readonly Slot[], id: string): Set<string> => {
+  const predecessors = new Set<string>()
 
-  const walk = (one: string): void => {
-    for (const need of all.find((slot) => slot.id === one)?.needs ?? []) {
-      if (found.has(need)) continue
-      found.add(need)
+  const walk = (stepId: string): void => {
+    for (const need of allSlots.find((slot) => slot.id === stepId)?.needs ?? []) {
+      if (predecessors.has(need)) continue
+      predecessors.add(need)
       walk(need)
     }
   }
 
   walk(id)
-  return found
+  return predecessors
 }
 
 describe('a change of a cluster in service', () => {
   it('changes control planes one after another, the etcd leader last, each after a gate', () => {
-    const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), leaders: ['cp-1'] }
+    const serving = {
+      ...steadyState,
+      interrupts: restarts('cp-1', 'cp-2', 'cp-3'),
+      leaders: ['cp-1'],
+    }
     const { slots: ordered, batches } = planRollout(cluster, slots, serving)
+
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-3'], ['cp-1']])
     expect(
       batches.every(
@@ -54,32 +59,34 @@ describe('a change of a cluster in service', () => {
       ),
     ).toBe(true)
 
-    const last = before(ordered, 'machines/install/cp-1')
+    const leaderPredecessors = findPredecessors(ordered, 'machines/install/cp-1')
     for (const step of [
       'control-plane/start/cp-2',
       'control-plane/start/cp-3',
       'etcd/promote/cp-3',
       'gate/nodes/drain/cp-1',
     ]) {
-      expect(last).toContain(step)
+      expect(leaderPredecessors).toContain(step)
     }
 
-    expect(before(ordered, 'machines/install/cp-2')).not.toContain('control-plane/start/cp-3')
+    expect(findPredecessors(ordered, 'machines/install/cp-2')).not.toContain(
+      'control-plane/start/cp-3',
+    )
   })
 
   it('declares pods only when the running nodes have their images, also those that it does not interrupt', () => {
     const { slots: ordered } = planRollout(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), {
-      ...nobody,
+      ...steadyState,
       interrupts: restarts('cp-1'),
     })
 
-    expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-1')
-    expect(before(ordered, 'cluster/objects')).not.toContain('machines/upload/w-2')
+    expect(findPredecessors(ordered, 'cluster/objects')).toContain('machines/upload/w-1')
+    expect(findPredecessors(ordered, 'cluster/objects')).not.toContain('machines/upload/w-2')
   })
 
   it('uploads to one etcd member at a time, and to all other machines at once', () => {
     const { slots: ordered } = planRollout(cluster, withEtcdDiskLane(cluster, slots), {
-      ...nobody,
+      ...steadyState,
       interrupts: restarts('cp-1'),
     })
     const uploads = ordered.filter(({ phase }) => phase === 'machines/upload')
@@ -91,7 +98,7 @@ describe('a change of a cluster in service', () => {
 
   it('interrupts or removes no load balancer before another one can take over', () => {
     const { batches } = planRollout(cluster, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts: new Set(['balancer/start/lb-1']),
       leaders: ['lb-1'],
     })
@@ -102,10 +109,10 @@ describe('a change of a cluster in service', () => {
     expect(stayingChecks).toContain('virtual-ip/standby')
   })
 
-  it("does not wait for members of the user's own etcd, which it does not interrupt", () => {
+  it('does not wait for members of an external etcd, which it does not interrupt', () => {
     const external = { endpoints: ['https://10.0.0.1:2379'], caFile: '', certFile: '', keyFile: '' }
     const { batches } = planRollout({ ...cluster, etcd: { external } }, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts: restarts('cp-1', 'cp-2'),
     })
     const gates = batches.flatMap((batch) => batch.gate)
@@ -115,69 +122,89 @@ describe('a change of a cluster in service', () => {
   })
 
   it('first repairs a machine that does not serve, without a gate', () => {
-    const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), impaired: ['cp-3'] }
+    const serving = {
+      ...steadyState,
+      interrupts: restarts('cp-1', 'cp-2', 'cp-3'),
+      impaired: ['cp-3'],
+    }
     const { slots: ordered, batches } = planRollout(cluster, slots, serving)
+
     expect(batches[0]).toEqual({ machines: ['cp-3'], gate: [] })
     expect(
-      [...before(ordered, 'machines/install/cp-3')].filter((id) => id.startsWith('gate/')),
+      [...findPredecessors(ordered, 'machines/install/cp-3')].filter((id) =>
+        id.startsWith('gate/'),
+      ),
     ).toEqual([])
-    expect(before(ordered, 'machines/install/cp-1')).toContain('control-plane/start/cp-3')
+    expect(findPredecessors(ordered, 'machines/install/cp-1')).toContain('control-plane/start/cp-3')
   })
 
-  it('changes machines that could not be observed last, one after another behind gates, and does not wait for a silent worker', () => {
+  it('changes machines that could not be observed last, one after another behind gates, and does not wait for an unreachable worker', () => {
     const unobserved = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
-    const all = planRollout(cluster, slots, {
-      ...nobody,
+    const rollout = planRollout(cluster, slots, {
+      ...steadyState,
       interrupts: restarts(...unobserved),
       unobserved,
     })
-    expect(all.batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['cp-3']])
-    expect(all.batches.every((batch) => batch.gate.length > 0)).toBe(true)
+    expect(rollout.batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['cp-3']])
+    expect(rollout.batches.every((batch) => batch.gate.length > 0)).toBe(true)
 
     const interrupts = new Set([...restarts('cp-1', 'cp-2'), 'worker/start/w-1'])
     const { slots: ordered, batches } = planRollout(cluster, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts,
       unobserved: ['w-1'],
     })
 
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['w-1']])
     expect(
-      [...before(ordered, 'control-plane/start/cp-2')].filter((id) => id.endsWith('/w-1')),
+      [...findPredecessors(ordered, 'control-plane/start/cp-2')].filter((id) =>
+        id.endsWith('/w-1'),
+      ),
     ).toEqual([])
   })
 
   it('changes an API server that could not be observed before the workers, whose kubelets must not be newer', () => {
     const interrupts = new Set(['cp-1', 'cp-2', 'w-1'].map((name) => `machines/install/${name}`))
-    const { batches } = planRollout(cluster, slots, { ...nobody, interrupts, unobserved: ['cp-1'] })
+    const { batches } = planRollout(cluster, slots, {
+      ...steadyState,
+      interrupts,
+      unobserved: ['cp-1'],
+    })
+
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-1'], ['w-1']])
   })
 
   it('waits for joining machines before it interrupts others', () => {
     const { slots: ordered } = planRollout(cluster, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts: restarts('cp-1'),
     })
-    expect(before(ordered, 'machines/install/cp-1')).toContain('etcd/promote/cp-3')
-    expect(before(ordered, 'machines/install/w-1').has('gate/nodes/drain/cp-1')).toBe(false)
+
+    expect(findPredecessors(ordered, 'machines/install/cp-1')).toContain('etcd/promote/cp-3')
+    expect(findPredecessors(ordered, 'machines/install/w-1').has('gate/nodes/drain/cp-1')).toBe(
+      false,
+    )
   })
 
   it('checks the cluster after all uploads, and after all machines with the API have responded', () => {
     const names = cluster.machines.map((machine) => machine.name)
     const interrupts = new Set(names.map((name) => `machines/install/${name}`))
     const { slots: ordered, batches } = planRollout(cluster, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts,
       unobserved: ['cp-3'],
     })
 
-    const done = before(ordered, `gate/nodes/drain/${batches[0]?.machines[0]}`)
-    for (const name of names) expect(done).toContain(`machines/upload/${name}`)
+    const gatePredecessors = findPredecessors(
+      ordered,
+      `gate/nodes/drain/${batches[0]?.machines[0]}`,
+    )
+    for (const name of names) expect(gatePredecessors).toContain(`machines/upload/${name}`)
   })
 
   it('does not check an endpoint that the change replaces', () => {
     const { batches } = planRollout(cluster, slots, {
-      ...nobody,
+      ...steadyState,
       interrupts: restarts('cp-1'),
       replacesEndpoint: true,
     })
@@ -188,7 +215,7 @@ describe('a change of a cluster in service', () => {
   it('waits for pods and DNS before each batch, but not if they failed before, because the change may be the repair', () => {
     const interrupts = new Set(['machines/install/w-1', 'machines/install/w-2'])
     const gates = (passingChecks: string[]) =>
-      planRollout(cluster, slots, { ...nobody, interrupts, passingChecks }).batches.map(
+      planRollout(cluster, slots, { ...steadyState, interrupts, passingChecks }).batches.map(
         ({ gate }) => gate,
       )
 
@@ -204,7 +231,8 @@ describe('a change of a cluster in service', () => {
 
   it('changes workers zone by zone', () => {
     const interrupts = new Set(['machines/configure/w-1', 'machines/configure/w-2'])
-    const { batches } = planRollout(cluster, slots, { ...nobody, interrupts })
+    const { batches } = planRollout(cluster, slots, { ...steadyState, interrupts })
+
     expect(batches.map((batch) => batch.machines)).toEqual([['w-1'], ['w-2']])
   })
 
@@ -212,21 +240,22 @@ describe('a change of a cluster in service', () => {
     const zone = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined })
     fc.assert(
       fc.property(fc.array(zone, { minLength: 1, maxLength: 30 }), (zones) => {
-        const added = zones.map((one, i) => ({
+        const workers = zones.map((zoneName, i) => ({
           name: `x-${i}`,
           address: `10.99.1.${i}`,
           roles: ['worker' as const],
-          ...(one ? { zone: one } : {}),
+          ...(zoneName ? { zone: zoneName } : {}),
         }))
 
-        const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
-        const interrupts = new Set(added.map(({ name }) => `machines/install/${name}`))
-        const { batches } = planRollout(large, expandStages(large, bootstrap), {
-          ...nobody,
+        const largeCluster = { ...cluster, machines: [...controlPlanes(cluster), ...workers] }
+        const interrupts = new Set(workers.map(({ name }) => `machines/install/${name}`))
+        const { batches } = planRollout(largeCluster, expandStages(largeCluster, bootstrap), {
+          ...steadyState,
           interrupts,
         })
+
         expect(batches.flatMap((batch) => batch.machines).sort()).toEqual(
-          added.map(({ name }) => name).sort(),
+          workers.map(({ name }) => name).sort(),
         )
         expect(batches[0]?.machines).toHaveLength(1)
 
@@ -239,11 +268,11 @@ describe('a change of a cluster in service', () => {
     )
   })
 
-  it('installs programs only after all uploads, and changes kube-proxy after the kubelets', () => {
+  it('installs binaries only after all uploads, and changes kube-proxy after the kubelets', () => {
     const interrupts = new Set(
       ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`),
     )
-    const { slots: ordered, batches } = planRollout(cluster, slots, { ...nobody, interrupts })
+    const { slots: ordered, batches } = planRollout(cluster, slots, { ...steadyState, interrupts })
 
     expect(batches.map((batch) => batch.machines)).toEqual([
       ['cp-1'],
@@ -252,11 +281,11 @@ describe('a change of a cluster in service', () => {
       ['w-1'],
       ['w-2'],
     ])
-    expect(before(ordered, 'machines/install/cp-1')).toContain('machines/upload/w-2')
-    expect(before(ordered, 'cluster/objects')).toContain('worker/start/w-2')
+    expect(findPredecessors(ordered, 'machines/install/cp-1')).toContain('machines/upload/w-2')
+    expect(findPredecessors(ordered, 'cluster/objects')).toContain('worker/start/w-2')
     // While a cluster is created, fast machines do not wait for slow ones.
-    expect(before(slots, 'machines/install/cp-1')).not.toContain('machines/upload/w-2')
-    expect(before(slots, 'cluster/objects')).not.toContain('worker/start/w-2')
+    expect(findPredecessors(slots, 'machines/install/cp-1')).not.toContain('machines/upload/w-2')
+    expect(findPredecessors(slots, 'cluster/objects')).not.toContain('worker/start/w-2')
   })
 
   it('starts the kubelet of a new worker after the API servers in an upgrade, and at once otherwise', () => {
@@ -264,18 +293,18 @@ describe('a change of a cluster in service', () => {
       ['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `machines/install/${name}`),
     )
 
-    const first = (serving: Partial<ServingState>) =>
-      before(
-        planRollout(cluster, slots, { ...nobody, interrupts, ...serving }).slots,
+    const findWorkerPredecessors = (serving: Partial<ServingState>) =>
+      findPredecessors(
+        planRollout(cluster, slots, { ...steadyState, interrupts, ...serving }).slots,
         'worker/start/w-2',
       )
 
-    const upgraded = first({ versionChange: 'upgrade' })
+    const upgradePredecessors = findWorkerPredecessors({ versionChange: 'upgrade' })
     for (const name of ['cp-1', 'cp-2', 'cp-3']) {
-      expect(upgraded).toContain(`control-plane/start/${name}`)
+      expect(upgradePredecessors).toContain(`control-plane/start/${name}`)
     }
-    expect(upgraded).not.toContain('worker/start/w-1')
-    expect(first({})).not.toContain('control-plane/start/cp-1')
+    expect(upgradePredecessors).not.toContain('worker/start/w-1')
+    expect(findWorkerPredecessors({})).not.toContain('control-plane/start/cp-1')
   })
 
   it('changes load balancers and etcd members that are also workers after the API servers in an upgrade, and before them in a downgrade', () => {
@@ -287,15 +316,18 @@ describe('a change of a cluster in service', () => {
       ...machine,
       roles: roles[machine.name] ?? machine.roles,
     }))
-    const mixed = {
+    const mixedCluster = {
       ...cluster,
       machines: [...machines].sort((a, b) => b.name.localeCompare(a.name)),
     }
 
-    const orderOf = (serving: Partial<ServingState>, interrupted: readonly string[]): string[] => {
+    const getMachineOrder = (
+      serving: Partial<ServingState>,
+      interrupted: readonly string[],
+    ): string[] => {
       const interrupts = new Set(interrupted.map((name) => `machines/install/${name}`))
-      const { batches } = planRollout(mixed, expandStages(mixed, bootstrap), {
-        ...nobody,
+      const { batches } = planRollout(mixedCluster, expandStages(mixedCluster, bootstrap), {
+        ...steadyState,
         leaders: ['cp-1', 'lb-1'],
         interrupts,
         ...serving,
@@ -305,7 +337,7 @@ describe('a change of a cluster in service', () => {
     }
 
     const names = ['cp-1', 'cp-2', 'cp-3', 'lb-1', 'lb-2', 'w-1']
-    expect(orderOf({ versionChange: 'upgrade' }, names)).toEqual([
+    expect(getMachineOrder({ versionChange: 'upgrade' }, names)).toEqual([
       'cp-3',
       'cp-2',
       'cp-1',
@@ -313,7 +345,7 @@ describe('a change of a cluster in service', () => {
       'lb-1',
       'w-1',
     ])
-    expect(orderOf({ versionChange: 'downgrade', nodesFirst: true }, names)).toEqual([
+    expect(getMachineOrder({ versionChange: 'downgrade', nodesFirst: true }, names)).toEqual([
       'w-1',
       'lb-2',
       'lb-1',
@@ -321,24 +353,24 @@ describe('a change of a cluster in service', () => {
       'cp-2',
       'cp-1',
     ])
-    expect(orderOf({}, names)).toEqual(['lb-2', 'cp-3', 'cp-2', 'lb-1', 'cp-1', 'w-1'])
+    expect(getMachineOrder({}, names)).toEqual(['lb-2', 'cp-3', 'cp-2', 'lb-1', 'cp-1', 'w-1'])
   })
 
   it('starts a new load balancer before an upgrade, and its kubelet after the API servers', () => {
     const machines = cluster.machines.map((machine) =>
       machine.name === 'lb-2' ? { ...machine, roles: ['balancer', 'worker'] as Role[] } : machine,
     )
-    const mixed = { ...cluster, machines }
+    const mixedCluster = { ...cluster, machines }
     const interrupts = new Set(['cp-1', 'cp-2', 'cp-3'].map((name) => `machines/install/${name}`))
 
-    const { slots: ordered } = planRollout(mixed, expandStages(mixed, bootstrap), {
-      ...nobody,
+    const { slots: ordered } = planRollout(mixedCluster, expandStages(mixedCluster, bootstrap), {
+      ...steadyState,
       interrupts,
       versionChange: 'upgrade',
     })
 
-    expect(before(ordered, 'machines/install/cp-1')).toContain('balancer/start/lb-2')
-    expect(before(ordered, 'worker/start/lb-2')).toContain('control-plane/start/cp-3')
+    expect(findPredecessors(ordered, 'machines/install/cp-1')).toContain('balancer/start/lb-2')
+    expect(findPredecessors(ordered, 'worker/start/lb-2')).toContain('control-plane/start/cp-3')
   })
 
   it('changes kube-proxy and the kubelets before the API servers in a downgrade', () => {
@@ -348,7 +380,7 @@ describe('a change of a cluster in service', () => {
     )
 
     const { slots: ordered, batches } = planRollout(cluster, reordered, {
-      ...nobody,
+      ...steadyState,
       interrupts,
       nodesFirst: true,
     })
@@ -360,18 +392,18 @@ describe('a change of a cluster in service', () => {
       ['cp-2'],
       ['cp-3'],
     ])
-    expect(before(ordered, 'machines/install/w-1')).toContain('cluster/objects')
-    expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-2')
+    expect(findPredecessors(ordered, 'machines/install/w-1')).toContain('cluster/objects')
+    expect(findPredecessors(ordered, 'cluster/objects')).toContain('machines/upload/w-2')
 
-    // A return to an older version is often a repair. It does not wait for a silent worker.
+    // A rollback to an older version is often a repair. It does not wait for an unreachable worker.
     const { slots: repair } = planRollout(cluster, reordered, {
-      ...nobody,
+      ...steadyState,
       interrupts,
       nodesFirst: true,
       unobserved: ['w-2'],
     })
 
-    expect(before(repair, 'machines/install/cp-3')).not.toContain('machines/upload/w-2')
+    expect(findPredecessors(repair, 'machines/install/cp-3')).not.toContain('machines/upload/w-2')
   })
 
   it('changes the pods of a hosted control plane before the kubelets, and after them in a downgrade', () => {
@@ -389,33 +421,36 @@ describe('a change of a cluster in service', () => {
 
     const guest: Cluster = { ...cluster, name: 'guest', machines, balancer: 'node-local', hosted }
     const interrupts = new Set(['machines/install/e-1', 'machines/install/g-1'])
-    const up = planRollout(guest, expandStages(guest, bootstrap), { ...nobody, interrupts }).slots
+    const upgrade = planRollout(guest, expandStages(guest, bootstrap), {
+      ...steadyState,
+      interrupts,
+    }).slots
     for (const name of ['e-1', 'g-1']) {
-      expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
+      expect(findPredecessors(upgrade, `nodes/drain/${name}`)).toContain('hosted/version')
     }
     // The images are on all machines of both clusters before the first pod is replaced.
     for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1']) {
-      expect(before(up, 'hosted/version')).toContain(id)
+      expect(findPredecessors(upgrade, 'hosted/version')).toContain(id)
     }
 
-    const back = planRollout(guest, expandStages(guest, bootstrap, { isDowngrade: true }), {
-      ...nobody,
+    const downgrade = planRollout(guest, expandStages(guest, bootstrap, { isDowngrade: true }), {
+      ...steadyState,
       interrupts,
       nodesFirst: true,
     }).slots
 
     for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1']) {
-      expect(before(back, 'hosted/version')).toContain(id)
+      expect(findPredecessors(downgrade, 'hosted/version')).toContain(id)
     }
-    expect(before(back, 'hosted/declare')).toContain('hosted/version')
+    expect(findPredecessors(downgrade, 'hosted/declare')).toContain('hosted/version')
   })
 
   it('never changes two API machines at the same time, for every set of changes', () => {
-    const rolling = slots.filter((slot) => slot.rollout).map((slot) => slot.id)
+    const rolloutIds = slots.filter((slot) => slot.rollout).map((slot) => slot.id)
     const names = cluster.machines.map((machine) => machine.name)
     fc.assert(
       fc.property(
-        fc.subarray(rolling, { minLength: 1 }),
+        fc.subarray(rolloutIds, { minLength: 1 }),
         fc.subarray(names),
         fc.subarray(names),
         fc.constantFrom<Partial<ServingState>>(
@@ -423,22 +458,22 @@ describe('a change of a cluster in service', () => {
           { versionChange: 'upgrade' },
           { versionChange: 'downgrade', nodesFirst: true },
         ),
-        (ids, impaired, leaders, more) => {
+        (ids, impaired, leaders, overrides) => {
           const { slots: ordered } = planRollout(cluster, slots, {
-            ...nobody,
+            ...steadyState,
             interrupts: new Set(ids),
             impaired,
             leaders,
-            ...more,
+            ...overrides,
           })
 
-          const api = ids.filter((id) => /(cp|lb)-\d$/.test(id))
-          for (const a of api) {
-            for (const b of api) {
+          const apiStepIds = ids.filter((id) => /(cp|lb)-\d$/.test(id))
+          for (const a of apiStepIds) {
+            for (const b of apiStepIds) {
               if (a.split('/').at(-1) === b.split('/').at(-1)) continue
 
               expect(
-                before(ordered, a).has(b) || before(ordered, b).has(a),
+                findPredecessors(ordered, a).has(b) || findPredecessors(ordered, b).has(a),
                 `${a} beside ${b}`,
               ).toBe(true)
             }

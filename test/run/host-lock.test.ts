@@ -8,7 +8,7 @@ import type { ProblemError } from '../../src/model/problem.js'
 import { type HostLock, takeHostLock as take } from '../../src/run/host-lock.js'
 
 let dir: string
-const taken: HostLock[] = []
+const heldLocks: HostLock[] = []
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-host-lock-'))
@@ -16,33 +16,31 @@ beforeEach(() => {
 
 // After a failure, a lock can still be held. Its next refresh would create the directory again.
 afterEach(async () => {
-  await Promise.all(taken.splice(0).map((one) => one.release()))
+  await Promise.all(heldLocks.splice(0).map((lock) => lock.release()))
   rmSync(dir, { recursive: true, force: true })
 })
 
-const takeHostLock: typeof take = async (...given) => {
-  const lock = await take(...given)
-  taken.push(lock)
+const takeHostLock: typeof take = async (...args) => {
+  const lock = await take(...args)
+  heldLocks.push(lock)
   return lock
 }
 
 /** A host that is this computer. The scripts run in a real shell, while the test runs. */
 const host = (name: string): Machine => {
-  const own = dir
-  const inside = (script: string): string => `cd ${own} || exit 1\n${script}`
+  const testDir = dir
+  const inTestDir = (script: string): string => `cd ${testDir} || exit 1\n${script}`
   return {
     name,
-    sh: (script: string, options = {}) => runProcess(['sh', '-c', inside(script)], options),
+    sh: (script: string, options = {}) => runProcess(['sh', '-c', inTestDir(script)], options),
   } as Partial<Machine> as Machine
 }
 
-/**
- * The age of a lock is measured by the time of day. It stands still until the test sets it forward.
- */
-const stopTimeOfDay = () => {
+/** Freezes the wall clock, by which a lock ages. Returns a function that advances it. */
+const freezeWallClock = () => {
   let nowMs = Date.now()
-  const now = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
-  onTestFinished(() => now.mockRestore())
+  const nowSpy = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => nowSpy.mockRestore())
   return (ms: number): void => {
     nowMs += ms
   }
@@ -63,7 +61,7 @@ it('reports its owner to a second operator, and is free after its release', asyn
 
 it('is free after its release, also if a refresh is late', async () => {
   let refreshes = 0
-  const late: Machine = {
+  const slowHost: Machine = {
     ...host('a'),
     sh: async (script, options) => {
       const isRefresh = /^action='?refresh/m.test(script)
@@ -73,9 +71,9 @@ it('is free after its release, also if a refresh is late', async () => {
     },
   } as Machine
 
-  const skip = stopTimeOfDay()
-  const lock = await takeHostLock([late], { verb: 'apply', path: path(), staleMs: 4000 })
-  skip(2000)
+  const advance = freezeWallClock()
+  const lock = await takeHostLock([slowHost], { verb: 'apply', path: path(), staleMs: 4000 })
+  advance(2000)
   await expect.poll(() => refreshes, { interval: 10 }).toBeGreaterThan(0)
 
   await lock.release()
@@ -84,19 +82,21 @@ it('is free after its release, also if a refresh is late', async () => {
 })
 
 it('is also taken on a host whose first login takes 20 seconds, because the steps will change that host', async () => {
-  const slow = (): Machine => {
+  const createSlowHost = (): Machine => {
     const { sh } = host('a')
 
-    const late = async (script: string, options: RunOptions = {}) => {
+    const slowShell = async (script: string, options: RunOptions = {}) => {
       if (script === 'true' && (options.timeoutMs ?? 60_000) < 20_000) throw new Error('late')
       return sh(script, options)
     }
 
-    return { name: 'a', sh: late } as Partial<Machine> as Machine
+    return { name: 'a', sh: slowShell } as Partial<Machine> as Machine
   }
 
-  const lock = await takeHostLock([slow()], { verb: 'apply', path: path() })
-  await expect(takeHostLock([slow()], { verb: 'up', path: path() })).rejects.toMatchObject({
+  const lock = await takeHostLock([createSlowHost()], { verb: 'apply', path: path() })
+  await expect(
+    takeHostLock([createSlowHost()], { verb: 'up', path: path() }),
+  ).rejects.toMatchObject({
     problem: { code: 'Q4002' },
   })
 
@@ -104,49 +104,55 @@ it('is also taken on a host whose first login takes 20 seconds, because the step
 })
 
 it('is taken by exactly one of many callers', async () => {
-  const takers = await Promise.allSettled(
+  const attempts = await Promise.allSettled(
     Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })),
   )
-  const won = takers.filter((t) => t.status === 'fulfilled')
+  const winners = attempts.filter((attempt) => attempt.status === 'fulfilled')
 
-  expect(won).toHaveLength(1)
+  expect(winners).toHaveLength(1)
 
-  await Promise.all(won.map((t) => t.value.release()))
+  await Promise.all(winners.map((attempt) => attempt.value.release()))
 })
 
 it('of a dead owner is taken by exactly one of many callers', async () => {
-  const dead = await takeHostLock([host('a')], { verb: 'apply', path: path() })
+  const staleLock = await takeHostLock([host('a')], { verb: 'apply', path: path() })
   const past = new Date(Date.now() - 120_000)
   utimesSync(path(), past, past)
 
-  const takers = await Promise.allSettled(
+  const attempts = await Promise.allSettled(
     Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })),
   )
-  const won = takers.filter((t) => t.status === 'fulfilled')
+  const winners = attempts.filter((attempt) => attempt.status === 'fulfilled')
 
-  expect(won).toHaveLength(1)
+  expect(winners).toHaveLength(1)
 
-  await Promise.all([dead, ...won.map((t) => t.value)].map((one) => one.release()))
+  await Promise.all(
+    [staleLock, ...winners.map((attempt) => attempt.value)].map((lock) => lock.release()),
+  )
 })
 
 // The clock of a host can have been in the future when the owner died.
 it.each([-120_000, 120_000])(
   'of a dead quorate process is free after a while, and not before (%i ms)',
   async (ms) => {
-    const dead = await takeHostLock([host('a')], { verb: 'apply', path: path() })
+    const staleLock = await takeHostLock([host('a')], { verb: 'apply', path: path() })
     await expect(takeHostLock([host('a')], { verb: 'up', path: path() })).rejects.toMatchObject({
       problem: { code: 'Q4002' },
     })
 
-    const then = new Date(Date.now() + ms)
-    utimesSync(path(), then, then)
+    const modifiedAt = new Date(Date.now() + ms)
+    utimesSync(path(), modifiedAt, modifiedAt)
     await (await takeHostLock([host('a')], { verb: 'up', path: path() })).release()
-    await dead.release()
+    await staleLock.release()
   },
 )
 
 it('of a killed process is free at once for the next command on the same computer', async () => {
-  const killed = await takeHostLock([host('a')], { verb: 'apply', path: path(), computer: 'mine' })
+  const orphanedLock = await takeHostLock([host('a')], {
+    verb: 'apply',
+    path: path(),
+    computer: 'mine',
+  })
   await expect(
     takeHostLock([host('a')], { verb: 'up', path: path(), computer: 'other' }),
   ).rejects.toMatchObject({
@@ -154,31 +160,31 @@ it('of a killed process is free at once for the next command on the same compute
   })
 
   await (await takeHostLock([host('a')], { verb: 'up', path: path(), computer: 'mine' })).release()
-  await killed.release()
+  await orphanedLock.release()
 })
 
 it('is not taken on one host if another rejects it', async () => {
-  const other = join(dir, 'other')
-  const there: Machine = {
+  const otherPath = join(dir, 'other')
+  const remoteHost: Machine = {
     ...host('b'),
-    sh: (script, options) => host('b').sh(script.replaceAll(path(), other), options),
+    sh: (script, options) => host('b').sh(script.replaceAll(path(), otherPath), options),
   } as Machine
-  const first = await takeHostLock([there], { verb: 'apply', path: path() })
+  const firstLock = await takeHostLock([remoteHost], { verb: 'apply', path: path() })
 
   await expect(
-    takeHostLock([host('a'), there], { verb: 'up', path: path() }),
+    takeHostLock([host('a'), remoteHost], { verb: 'up', path: path() }),
   ).rejects.toMatchObject({ problem: { code: 'Q4002' } })
   expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
 
-  await first.release()
+  await firstLock.release()
 })
 
 it('ignores a host that does not respond', async () => {
-  const dead: Machine = {
+  const deadHost: Machine = {
     ...host('b'),
     sh: () => Promise.reject(new Error('no answer')),
   } as Machine
-  await (await takeHostLock([dead, host('a')], { verb: 'apply', path: path() })).release()
+  await (await takeHostLock([deadHost, host('a')], { verb: 'apply', path: path() })).release()
 })
 
 it('stops a command if hosts respond but none takes it', async () => {
@@ -192,7 +198,7 @@ it('stops a command if hosts respond but none takes it', async () => {
 
 it('is lost if another operator has taken it, and the work is notified', async () => {
   const reasons: ProblemError[] = []
-  const skip = stopTimeOfDay()
+  const advance = freezeWallClock()
   const lock = await takeHostLock([host('a')], {
     verb: 'apply',
     path: path(),
@@ -211,7 +217,7 @@ it('is lost if another operator has taken it, and the work is notified', async (
     }),
   )
 
-  skip(30_000)
+  advance(30_000)
   await expect
     .poll(() => reasons.map((reason) => reason.problem), { timeout: 20_000 })
     .toMatchObject([{ code: 'Q4062', data: { reason: 'eve@far runs "quorate apply" now' } }])
@@ -221,21 +227,21 @@ it('is lost if another operator has taken it, and the work is notified', async (
 })
 
 it('is lost if no host has confirmed it for the time that others wait', async () => {
-  let responses = true
-  const there: Machine = {
+  let isResponding = true
+  const remoteHost: Machine = {
     ...host('a'),
-    sh: (...args) => (responses ? host('a').sh(...args) : Promise.reject(new Error('asleep'))),
+    sh: (...args) => (isResponding ? host('a').sh(...args) : Promise.reject(new Error('asleep'))),
   } as Machine
   const reasons: ProblemError[] = []
 
-  await takeHostLock([there], {
+  await takeHostLock([remoteHost], {
     verb: 'apply',
     path: path(),
     staleMs: 2000,
     onLost: (reason) => reasons.push(reason),
   })
 
-  responses = false
+  isResponding = false
   await expect
     .poll(() => reasons.map((reason) => reason.problem.code), { timeout: 20_000 })
     .toEqual(['Q4062'])
@@ -245,14 +251,14 @@ it.each([
   [['a'], []],
   [['a', 'b'], ['Q4062']],
 ])(
-  'on the hosts %s, which are silent for long while a reboots, ends with %j',
+  'on the hosts %s, which are unreachable for a long time while host a reboots, ends with %j',
   async (names, codes) => {
-    let responses = true
+    let isResponding = true
     const hosts = names.map((name) => ({
       ...host(name),
-      sh: (...args) => (responses ? host(name).sh(...args) : Promise.reject(new Error('away'))),
+      sh: (...args) => (isResponding ? host(name).sh(...args) : Promise.reject(new Error('away'))),
     }))
-    const advance = stopTimeOfDay()
+    const advance = freezeWallClock()
     const reasons: ProblemError[] = []
 
     const lock = await takeHostLock(hosts, {
@@ -261,23 +267,23 @@ it.each([
       onLost: (reason) => reasons.push(reason),
     })
 
-    const look = () => Promise.resolve().then(lock.check).catch(String)
+    const checkLock = () => Promise.resolve().then(lock.check).catch(String)
     await lock.whileRebooting('a', async () => {
-      responses = false
+      isResponding = false
       advance(300_000)
-      await look()
+      await checkLock()
     })
 
-    await look()
+    await checkLock()
     expect(reasons.map((reason) => reason.problem.code)).toEqual(codes)
 
     advance(30_000)
-    expect(await look()).toContain('Error')
+    expect(await checkLock()).toContain('Error')
   },
 )
 
 it('has exactly one owner if two operators start at the same time on several hosts', async () => {
-  const at = (name: string, delayMs: number): Machine =>
+  const createDelayedHost = (name: string, delayMs: number): Machine =>
     ({
       ...host(name),
       sh: async (script: string, options: RunOptions) => {
@@ -287,19 +293,25 @@ it('has exactly one owner if two operators start at the same time on several hos
     }) as Partial<Machine> as Machine
 
   // The first response comes from a different host for each of them.
-  const takers = await Promise.allSettled([
-    takeHostLock([at('a', 10), at('b', 300)], { verb: 'apply', path: path() }),
-    takeHostLock([at('a', 300), at('b', 10)], { verb: 'apply', path: path() }),
+  const attempts = await Promise.allSettled([
+    takeHostLock([createDelayedHost('a', 10), createDelayedHost('b', 300)], {
+      verb: 'apply',
+      path: path(),
+    }),
+    takeHostLock([createDelayedHost('a', 300), createDelayedHost('b', 10)], {
+      verb: 'apply',
+      path: path(),
+    }),
   ])
 
-  expect(takers.map((taker) => taker.status).sort()).toEqual(['fulfilled', 'rejected'])
+  expect(attempts.map((attempt) => attempt.status).sort()).toEqual(['fulfilled', 'rejected'])
 
-  for (const taker of takers) if (taker.status === 'fulfilled') await taker.value.release()
+  for (const attempt of attempts) if (attempt.status === 'fulfilled') await attempt.value.release()
 })
 
-it('is lost at once when this computer continues after a suspension, before any timer', async () => {
+it('is lost at once when this computer resumes from suspend, before any timer', async () => {
   const reasons: ProblemError[] = []
-  const skip = stopTimeOfDay()
+  const advance = freezeWallClock()
   const lock = await takeHostLock([host('a')], {
     verb: 'apply',
     path: path(),
@@ -308,7 +320,7 @@ it('is lost at once when this computer continues after a suspension, before any 
   })
 
   lock.check()
-  skip(1100)
+  advance(1100)
   expect(lock.check).toThrow(
     expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4062' }) }),
   )

@@ -17,17 +17,13 @@ it('a journal continues on a new line after a line that was cut off', async () =
   }
 
   await write('first')
-  const cut = '{"v":1,"type":"note","te'
-  writeFileSync(path, cut, { flag: 'a' })
+  const truncatedLine = '{"v":1,"type":"note","te'
+  writeFileSync(path, truncatedLine, { flag: 'a' })
   await write('second')
   await write('third')
 
   const lines = readFileSync(path, 'utf8').split('\n')
-  expect(lines.map((line) => (line && line !== cut ? JSON.parse(line).text : line))).toEqual([
-    'first',
-    cut,
-    'second',
-    'third',
-    '',
-  ])
+  expect(
+    lines.map((line) => (line && line !== truncatedLine ? JSON.parse(line).text : line)),
+  ).toEqual(['first', truncatedLine, 'second', 'third', ''])
 })

@@ -11,10 +11,10 @@ import { mayMount } from '../machine/may-mount.js'
 
 describe.skipIf(!mayMount())('a full disk on this computer', () => {
   let disk: string
-  const fill = () =>
+  const fillDisk = () =>
     expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(1 << 20))).toThrow('ENOSPC')
 
-  const named = () => ({
+  const diskFullProblem = () => ({
     code: 'Q3012',
     machine: 'this computer',
     data: { said: `the disk at ${disk} is full` },
@@ -29,12 +29,13 @@ describe.skipIf(!mayMount())('a full disk on this computer', () => {
     rmdirSync(disk)
   })
 
-  it('leaves a file whole, and is named also by a step for a machine', async () => {
+  it('leaves a file intact, and is reported as local even by a step for a machine', async () => {
     await replaceFile(join(disk, 'ca.key'), 'old')
-    fill()
+    fillDisk()
+
     expect(
       asProblem(await replaceFile(join(disk, 'ca.key'), 'new').catch((error) => error), 'cp-1'),
-    ).toMatchObject(named())
+    ).toMatchObject(diskFullProblem())
     expect([readFileSync(join(disk, 'ca.key'), 'utf8'), readdirSync(disk).sort()]).toEqual([
       'old',
       ['ca.key', 'filler'],
@@ -43,23 +44,24 @@ describe.skipIf(!mayMount())('a full disk on this computer', () => {
 
   it('does not keep the lock that it could not record', async () => {
     const take = () => takeLock(join(disk, 'locks/demo'), 'apply', () => new Date())
-    fill()
-    expect(asProblem(await take().catch((error) => error))).toMatchObject(named())
+    fillDisk()
+    expect(asProblem(await take().catch((error) => error))).toMatchObject(diskFullProblem())
 
     rmSync(join(disk, 'filler'))
     await (await take()).release()
   })
 
-  it('is one warning if the journal cannot be written', async () => {
+  it('causes one warning if the journal cannot be written', async () => {
     const events = []
     const run = startRun((event) => events.push(event))
     const journal = await openJournal(join(disk, 'journal'), run)
-    fill()
+
+    fillDisk()
     for (const text of ['one', 'two']) run.emit({ type: 'note', level: 'info', text })
     await journal.close()
 
     expect(events.filter(({ type }) => type === 'warned')).toMatchObject([
-      { problem: { ...named(), severity: 'warning' } },
+      { problem: { ...diskFullProblem(), severity: 'warning' } },
     ])
   })
 })

@@ -20,9 +20,9 @@ const now = () => new Date()
 
 it('a lock reports its owner and age, and is free after its release', async () => {
   const lock = await takeLock(join(dir, 'lock'), 'apply', () => new Date(Date.now() - 90_000))
-  const refused = await takeLock(join(dir, 'lock'), 'up', now).catch((e) => e)
-  expect(refused).toBeInstanceOf(ProblemError)
-  expect(refused.problem).toMatchObject({
+  const refusal = await takeLock(join(dir, 'lock'), 'up', now).catch((error) => error)
+  expect(refusal).toBeInstanceOf(ProblemError)
+  expect(refusal.problem).toMatchObject({
     code: 'Q4002',
     data: { pid: process.pid, verb: 'apply', ageS: 90 },
   })
@@ -43,37 +43,37 @@ it('a lock without its description suggests no process to stop', async () => {
 })
 
 it('exactly one of many callers gets the lock', async () => {
-  const takers = await Promise.allSettled(
+  const attempts = await Promise.allSettled(
     Array.from({ length: 20 }, () => takeLock(join(dir, 'lock'), 'up', now)),
   )
-  const won = takers.filter((t) => t.status === 'fulfilled')
+  const winners = attempts.filter((attempt) => attempt.status === 'fulfilled')
 
-  expect(won).toHaveLength(1)
+  expect(winners).toHaveLength(1)
 
-  await Promise.all(won.map((t) => t.value.release()))
+  await Promise.all(winners.map((attempt) => attempt.value.release()))
 })
 
 it('the lock of a killed process is free at once, although its file still exists', async () => {
-  const held = join(dir, 'lock')
+  const lockPath = join(dir, 'lock')
   const name = (await import('node:crypto'))
     .createHash('sha256')
-    .update(held)
+    .update(lockPath)
     .digest('hex')
     .slice(0, 40)
 
-  const script = `require('net').createServer().listen('\\0quorate-lock-${name}', () => { require('fs').writeFileSync('${held}', '{"pid":1,"since":"2026-01-01T00:00:00Z"}'); console.log('held') }); setTimeout(() => {}, 60000)`
+  const script = `require('net').createServer().listen('\\0quorate-lock-${name}', () => { require('fs').writeFileSync('${lockPath}', '{"pid":1,"since":"2026-01-01T00:00:00Z"}'); console.log('held') }); setTimeout(() => {}, 60000)`
   const child = spawn(process.execPath, ['-e', script])
   await once(child.stdout, 'data')
-  await expect(takeLock(held, 'up', now)).rejects.toBeInstanceOf(ProblemError)
+  await expect(takeLock(lockPath, 'up', now)).rejects.toBeInstanceOf(ProblemError)
 
   child.kill('SIGKILL')
   await once(child, 'exit')
 
-  const lock = await takeLock(held, 'up', now)
-  expect(JSON.parse(await readFile(held, 'utf8')).pid).toBe(process.pid)
+  const lock = await takeLock(lockPath, 'up', now)
+  expect(JSON.parse(await readFile(lockPath, 'utf8')).pid).toBe(process.pid)
 
   await lock.release()
-  const after = createConnection(`\0quorate-lock-${name}`)
-  const [error] = await once(after, 'error')
+  const connection = createConnection(`\0quorate-lock-${name}`)
+  const [error] = await once(connection, 'error')
   expect((error as NodeJS.ErrnoException).code).toBe('ECONNREFUSED')
 })

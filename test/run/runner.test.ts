@@ -13,9 +13,14 @@ interface World {
   overlap: number
 }
 
-const world = (): World => ({ done: new Set(), order: [], running: new Set(), overlap: 0 })
+const createWorld = (): World => ({ done: new Set(), order: [], running: new Set(), overlap: 0 })
 
-const step = (w: World, id: string, needs: string[] = [], rest: Partial<Step> = {}): Step => ({
+const step = (
+  world: World,
+  id: string,
+  needs: string[] = [],
+  overrides: Partial<Step> = {},
+): Step => ({
   id,
   stage: 's',
   title: id,
@@ -23,25 +28,26 @@ const step = (w: World, id: string, needs: string[] = [], rest: Partial<Step> = 
   lane: 'any',
   risk: 'none',
   awaits: false,
-  observe: async () => (w.done.has(id) ? { state: 'done' } : { state: 'todo', reason: 'missing' }),
+  observe: async () =>
+    world.done.has(id) ? { state: 'done' } : { state: 'todo', reason: 'missing' },
   run: async () => {
-    w.running.add(id)
-    w.overlap = Math.max(w.overlap, w.running.size)
-    for (const need of needs) if (!w.done.has(need)) throw new Error(`${id} ran before ${need}`)
-    await new Promise((r) => setImmediate(r))
-    w.running.delete(id)
-    w.order.push(id)
-    w.done.add(id)
+    world.running.add(id)
+    world.overlap = Math.max(world.overlap, world.running.size)
+    for (const need of needs) if (!world.done.has(need)) throw new Error(`${id} ran before ${need}`)
+    await new Promise((resolve) => setImmediate(resolve))
+    world.running.delete(id)
+    world.order.push(id)
+    world.done.add(id)
   },
-  ...rest,
+  ...overrides,
 })
 
-const run = (steps: Step[], extra: Partial<Parameters<typeof runSteps>[1]> = {}) => {
+const run = (steps: Step[], options: Partial<Parameters<typeof runSteps>[1]> = {}) => {
   const events: EventBody[] = []
   return runSteps(steps, {
-    emit: (e) => events.push(e),
+    emit: (event) => events.push(event),
     nowMs: () => performance.now(),
-    ...extra,
+    ...options,
   }).then((outcome) => ({ outcome, events }))
 }
 
@@ -57,41 +63,46 @@ const graphs = fc
       maxLength: 30,
     },
   )
-  .map((list) =>
-    list.map((n, i) => ({
+  .map((nodes) =>
+    nodes.map((node, i) => ({
       id: `s${i}`,
-      lane: n.lane,
-      needs: [...new Set(n.needs.filter((k) => k < i).map((k) => `s${k}`))],
+      lane: node.lane,
+      needs: [...new Set(node.needs.filter((index) => index < i).map((index) => `s${index}`))],
     })),
   )
 
 describe('runSteps', () => {
-  it('starts no work after Ctrl-C, even if the step was being examined', async () => {
+  it('starts no work after Ctrl-C, even if the step was being observed', async () => {
     const stop = new AbortController()
-    const w = world()
+    const world = createWorld()
 
     const observe = async (): Promise<StepStatus> => {
       stop.abort()
       return { state: 'todo', reason: 'missing' }
     }
 
-    const { outcome } = await run([step(w, 'nodes/drain', [], { observe })], {
+    const { outcome } = await run([step(world, 'nodes/drain', [], { observe })], {
       signal: stop.signal,
     })
-    expect([w.order, outcome.interrupted]).toEqual([[], true])
+
+    expect([world.order, outcome.interrupted]).toEqual([[], true])
   })
 
   it('reports a step that ends after Ctrl-C as not done, not as failed', async () => {
     const stop = new AbortController()
 
-    const waits = async (): Promise<void> => {
+    const abortWhileWaiting = async (): Promise<void> => {
       stop.abort()
       stop.signal.throwIfAborted()
     }
 
-    const { outcome, events } = await run([step(world(), 'claims', [], { run: waits })], {
-      signal: stop.signal,
-    })
+    const { outcome, events } = await run(
+      [step(createWorld(), 'claims', [], { run: abortWhileWaiting })],
+      {
+        signal: stop.signal,
+      },
+    )
+
     expect(outcome).toMatchObject({
       ok: false,
       interrupted: true,
@@ -101,13 +112,13 @@ describe('runSteps', () => {
   })
 
   it('reports changes and reasons, and does not count waiting as a change', async () => {
-    const w = world()
+    const world = createWorld()
     const { outcome, events } = await run([
-      step(w, 'answers', [], { awaits: true }),
-      step(w, 'work', ['answers']),
+      step(world, 'answers', [], { awaits: true }),
+      step(world, 'work', ['answers']),
     ])
 
-    expect(w.order).toEqual(['answers', 'work'])
+    expect(world.order).toEqual(['answers', 'work'])
     expect(outcome).toMatchObject({ ok: true, changed: 1 })
     expect(outcome.results).toMatchObject([
       { step: 'answers', outcome: 'done' },
@@ -122,9 +133,9 @@ describe('runSteps', () => {
   })
 
   it('keeps every problem of a step that failed with several', async () => {
-    const w = world()
+    const world = createWorld()
 
-    const failing = async (): Promise<void> => {
+    const failWithSeveral = async (): Promise<void> => {
       throw new AggregateError([
         problemError('node-not-ready', { name: 'w-1' }),
         problemError('coredns-replicas-missing', {}),
@@ -132,22 +143,23 @@ describe('runSteps', () => {
       ])
     }
 
-    const { outcome } = await run([step(w, 'claims', [], { run: failing })])
+    const { outcome } = await run([step(world, 'claims', [], { run: failWithSeveral })])
     const [result] = outcome.results
-    expect([result?.problem?.code, ...(result?.more ?? []).map((one) => one.code)]).toEqual([
-      'Q5601',
-      'Q5701',
-      'Q4018',
-    ])
+
+    expect([result?.problem?.code, ...(result?.more ?? []).map((problem) => problem.code)]).toEqual(
+      ['Q5601', 'Q5701', 'Q4018'],
+    )
   })
 
   it('runs every step once, after all its dependencies, for every graph', async () => {
     await fc.assert(
       fc.asyncProperty(graphs, async (graph) => {
-        const w = world()
-        const { outcome } = await run(graph.map((g) => step(w, g.id, g.needs, { lane: g.lane })))
+        const world = createWorld()
+        const { outcome } = await run(
+          graph.map((node) => step(world, node.id, node.needs, { lane: node.lane })),
+        )
         expect(outcome.ok).toBe(true)
-        expect(w.order.toSorted()).toEqual(graph.map((g) => g.id).toSorted())
+        expect(world.order.toSorted()).toEqual(graph.map((node) => node.id).toSorted())
       }),
     )
   })
@@ -155,8 +167,8 @@ describe('runSteps', () => {
   it('a second run changes nothing and has an empty plan', async () => {
     await fc.assert(
       fc.asyncProperty(graphs, async (graph) => {
-        const w = world()
-        const steps = graph.map((g) => step(w, g.id, g.needs))
+        const world = createWorld()
+        const steps = graph.map((node) => step(world, node.id, node.needs))
         await run(steps)
         expect((await run(steps)).outcome.changed).toBe(0)
         expect((await planSteps(steps)).every((step) => step.state === 'done')).toBe(true)
@@ -165,25 +177,25 @@ describe('runSteps', () => {
   })
 
   it('independent steps run at the same time, but those of one lane never do', async () => {
-    const free = world()
-    await run([step(free, 'a'), step(free, 'b'), step(free, 'c')])
-    expect(free.overlap).toBe(3)
+    const parallelWorld = createWorld()
+    await run([step(parallelWorld, 'a'), step(parallelWorld, 'b'), step(parallelWorld, 'c')])
+    expect(parallelWorld.overlap).toBe(3)
 
-    const laned = world()
-    await run(['a', 'b', 'c'].map((id) => step(laned, id, [], { lane: 'etcd-membership' })))
-    expect(laned.overlap).toBe(1)
+    const serialWorld = createWorld()
+    await run(['a', 'b', 'c'].map((id) => step(serialWorld, id, [], { lane: 'etcd-membership' })))
+    expect(serialWorld.overlap).toBe(1)
   })
 
   it('a failure blocks only dependent steps, and all causes are reported', async () => {
-    const w = world()
-    const broken = (id: string): Step =>
-      step(w, id, [], { run: async () => Promise.reject(new Error(`${id} broke`)) })
+    const world = createWorld()
+    const createFailingStep = (id: string): Step =>
+      step(world, id, [], { run: async () => Promise.reject(new Error(`${id} broke`)) })
 
     const { outcome } = await run([
-      broken('a'),
-      broken('b'),
-      step(w, 'after-a', ['a']),
-      step(w, 'free'),
+      createFailingStep('a'),
+      createFailingStep('b'),
+      step(world, 'after-a', ['a']),
+      step(world, 'free'),
     ])
 
     expect(outcome.ok).toBe(false)
@@ -197,17 +209,20 @@ describe('runSteps', () => {
   })
 
   it('an abort finishes running steps and starts no others', async () => {
-    const w = world()
+    const world = createWorld()
     const stop = new AbortController()
-    const first = step(w, 'first', [], {
+    const first = step(world, 'first', [], {
       run: async () => {
         stop.abort()
-        await new Promise((r) => setTimeout(r, 5))
-        w.done.add('first')
+        await new Promise((resolve) => setTimeout(resolve, 5))
+        world.done.add('first')
       },
     })
 
-    const { outcome } = await run([first, step(w, 'second', ['first'])], { signal: stop.signal })
+    const { outcome } = await run([first, step(world, 'second', ['first'])], {
+      signal: stop.signal,
+    })
+
     expect(outcome.interrupted).toBe(true)
     expect(outcome.results.map((result) => result.outcome)).toEqual(['changed', 'not-run'])
   })

@@ -25,53 +25,53 @@ import { demo } from '../../demo.js'
 
 const nowMs = Date.parse(healthyObserved().at)
 
-const see = (
-  knowledge: WatchCache,
+const recordObservation = (
+  cache: WatchCache,
   part: WatchedPart,
-  sight: PartObservation,
+  observation: PartObservation,
   atMs = nowMs,
 ): void => {
-  knowledge.facts[part] = updateFact(knowledge.facts[part], part, sight, atMs)
+  cache.facts[part] = updateFact(cache.facts[part], part, observation, atMs)
 }
 
-/** Has seen every part of a healthy cluster, after `spoil`. */
-const knowing = (
+/** A cache with every part of a healthy cluster, after `mutate` has changed the observation. */
+const createFilledCache = (
   cluster: Cluster = demo,
-  spoil: (observed: Observed) => unknown = () => {},
+  mutate: (observed: Observed) => unknown = () => {},
 ): WatchCache => {
-  const [knowledge, observed] = [createWatchCache(cluster, ' prod.yaml'), healthyObserved(cluster)]
-  spoil(observed)
+  const [cache, observed] = [createWatchCache(cluster, ' prod.yaml'), healthyObserved(cluster)]
+  mutate(observed)
   for (const part of listWatchedParts(cluster)) {
-    see(knowledge, part, { ...observed, ...healthyLive(cluster) })
+    recordObservation(cache, part, { ...observed, ...healthyLive(cluster) })
   }
 
-  return knowledge
+  return cache
 }
 
-const snapshotOf = (knowledge: WatchCache, atMs = nowMs): Snapshot =>
-  buildWatchSnapshot(knowledge, atMs).snapshot
+const takeSnapshot = (cache: WatchCache, atMs = nowMs): Snapshot =>
+  buildWatchSnapshot(cache, atMs).snapshot
 
-const survived = (knowledge: WatchCache) =>
-  Object.fromEntries(snapshotOf(knowledge).layers.map(({ layer, survives }) => [layer, survives]))
+const getFailureTolerance = (cache: WatchCache) =>
+  Object.fromEntries(takeSnapshot(cache).layers.map(({ layer, survives }) => [layer, survives]))
 
-const checkOf = ({ checks }: Snapshot, id: string) => checks?.items.find((item) => item.id === id)
+const findCheck = ({ checks }: Snapshot, id: string) => checks?.items.find((item) => item.id === id)
 
 const stopMembers = (observed: Observed, ...names: string[]): void => {
-  observed.etcd = observed.etcd.map((one) =>
-    names.includes(one.machine)
+  observed.etcd = observed.etcd.map((member) =>
+    names.includes(member.machine)
       ? {
-          machine: one.machine,
-          endpoint: one.endpoint,
+          machine: member.machine,
+          endpoint: member.endpoint,
           reachable: false,
           error: 'connection refused',
         }
-      : one,
+      : member,
   )
 }
 
 describe('a snapshot', () => {
-  it('checks nothing before anything was seen', () => {
-    const snapshot = snapshotOf(createWatchCache(demo, ''))
+  it('reports no state before the first observation', () => {
+    const snapshot = takeSnapshot(createWatchCache(demo, ''))
     expect(Object.keys(snapshot).sort()).toEqual([
       'atMs',
       'cluster',
@@ -90,51 +90,52 @@ describe('a snapshot', () => {
   })
 
   it('shows a healthy cluster, and says that it does not hash etcd', () => {
-    const snapshot = snapshotOf(knowing())
-    const open = snapshot.checks?.items.filter(({ verdict }) => verdict !== 'True')
-    expect(open).toMatchObject([{ id: 'etcd/equal-hash', verdict: 'NotApplicable' }])
+    const snapshot = takeSnapshot(createFilledCache())
+    const notPassing = snapshot.checks?.items.filter(({ verdict }) => verdict !== 'True')
+    expect(notPassing).toMatchObject([{ id: 'etcd/equal-hash', verdict: 'NotApplicable' }])
 
-    const machine = (desired: string) => snapshot.machines.find(({ name }) => name === desired)
-    expect(machine('cp-2')).toMatchObject({
+    const findMachine = (machineName: string) =>
+      snapshot.machines.find(({ name }) => name === machineName)
+    expect(findMachine('cp-2')).toMatchObject({
       etcd: { state: 'leader' },
       apiServer: { ready: true },
       node: { ready: true },
     })
-    expect(machine('lb-1')?.proxy?.backends).toEqual(
+    expect(findMachine('lb-1')?.proxy?.backends).toEqual(
       ['cp-1', 'cp-2', 'cp-3'].map((name) => ({ machine: name, up: true })),
     )
     expect(snapshot.leases?.items.map(({ holder }) => holder)).toEqual(['cp-1', 'cp-1'])
     expect(JSON.parse(JSON.stringify(snapshot))).toStrictEqual(snapshot)
   })
 
-  it('has no check that holds, and no current layer, when the looks have stopped', () => {
+  it('has no passing check, and no current layer, when polling has stopped', () => {
     const laterMs = nowMs + 7_200_000
-    const { checks, layers } = snapshotOf(knowing(), laterMs)
+    const { checks, layers } = takeSnapshot(createFilledCache(), laterMs)
     expect(new Set(checks?.items.map(({ verdict }) => verdict))).toEqual(
       new Set(['Unknown', 'NotApplicable']),
     )
     expect([checks, ...layers].filter((part) => isCurrent(part, laterMs))).toEqual([])
   })
 
-  it('keeps the nodes as stale when the API fails, and doubts their checks', () => {
-    const knowledge = knowing()
-    see(knowledge, 'nodes', { unseen: { nodes: 'connection refused' } }, nowMs + 1000)
+  it('keeps the nodes as stale when the API fails, and marks their checks as unknown', () => {
+    const cache = createFilledCache()
+    recordObservation(cache, 'nodes', { unseen: { nodes: 'connection refused' } }, nowMs + 1000)
 
-    const { snapshot, doubted } = buildWatchSnapshot(knowledge, nowMs + 1000)
+    const { snapshot, doubted } = buildWatchSnapshot(cache, nowMs + 1000)
     expect(snapshot.machines.find(({ name }) => name === 'w-1')?.node).toMatchObject({
       atMs: nowMs,
       staleAtMs: nowMs + 1000,
     })
-    expect(checkOf(snapshot, 'nodes/ready')).toMatchObject({
+    expect(findCheck(snapshot, 'nodes/ready')).toMatchObject({
       verdict: 'Unknown',
       evidence: 'connection refused',
     })
     expect([doubted.has('nodes'), doubted.has('etcd')]).toEqual([true, false])
   })
 
-  it('gives a failed check its code and its remedy as text', () => {
-    const check = checkOf(
-      snapshotOf(knowing(demo, (observed) => stopMembers(observed, 'cp-1'))),
+  it('gives a failed check its code and its hint as text', () => {
+    const check = findCheck(
+      takeSnapshot(createFilledCache(demo, (observed) => stopMembers(observed, 'cp-1'))),
       'etcd/members',
     )
 
@@ -148,43 +149,50 @@ describe('a snapshot', () => {
 
   it('takes the holder from the balancers, not from older facts of the machines, but finds the address on another machine', () => {
     const verdictWith = (name: string) => {
-      const give = (observed: Observed) =>
+      const assignVirtualIp = (observed: Observed) =>
         observed.machines
           .find((machine) => machine.machine === name)
           ?.addresses.host0?.push(`${demo.endpoint.address}/32`)
 
-      return checkOf(snapshotOf(knowing(demo, give)), 'virtual-ip/one-holder')?.verdict
+      return findCheck(
+        takeSnapshot(createFilledCache(demo, assignVirtualIp)),
+        'virtual-ip/one-holder',
+      )?.verdict
     }
 
     expect([verdictWith('lb-2'), verdictWith('w-1')]).toEqual(['True', 'False'])
   })
 
   it('names no leader for a lease that has expired', () => {
-    const { leases } = snapshotOf(
-      knowing(demo, ({ leases }) => Object.assign(leases[0] ?? {}, { renewAgeMs: 6000 })),
+    const { leases } = takeSnapshot(
+      createFilledCache(demo, ({ leases }) => Object.assign(leases[0] ?? {}, { renewAgeMs: 6000 })),
     )
     expect(leases?.items.map(({ holder }) => holder)).toEqual([undefined, 'cp-1'])
   })
 
-  it('is in the same state with other times and latencies, but not with a lost member', () => {
-    const state = fingerprintSnapshot(snapshotOf(knowing()))
+  it('has the same fingerprint with other times and latencies, but not with a lost member', () => {
+    const fingerprint = fingerprintSnapshot(takeSnapshot(createFilledCache()))
     expect(
       fingerprintSnapshot(
-        snapshotOf(
-          knowing(demo, ({ endpoint }) => Object.assign(endpoint ?? {}, { latencyMs: 9 })),
+        takeSnapshot(
+          createFilledCache(demo, ({ endpoint }) =>
+            Object.assign(endpoint ?? {}, { latencyMs: 9 }),
+          ),
           nowMs + 900,
         ),
       ),
-    ).toBe(state)
+    ).toBe(fingerprint)
     expect(
-      fingerprintSnapshot(snapshotOf(knowing(demo, (observed) => stopMembers(observed, 'cp-1')))),
-    ).not.toBe(state)
+      fingerprintSnapshot(
+        takeSnapshot(createFilledCache(demo, (observed) => stopMembers(observed, 'cp-1'))),
+      ),
+    ).not.toBe(fingerprint)
   })
 
   it('marks a backup that is late and a certificate that expires', () => {
-    const knowledge = knowing(backedUp)
+    const cache = createFilledCache(backedUp)
     const dayMs = 86_400_000
-    see(knowledge, 'backups', {
+    recordObservation(cache, 'backups', {
       backups: [
         {
           machine: 'cp-1',
@@ -196,17 +204,18 @@ describe('a snapshot', () => {
       ],
     })
 
-    const file = (path: string, days: number, isAuthority = false) => ({
+    const file = (path: string, days: number, isCA = false) => ({
       machine: 'cp-1',
       path,
       notAfterMs: nowMs + days * dayMs,
-      isAuthority,
+      isAuthority: isCA,
     })
 
-    see(knowledge, 'certificate-files', {
+    recordObservation(cache, 'certificate-files', {
       certificateFiles: [file('/b.crt', 300), file('/a.crt', 10), file('/ca.crt', 3000, true)],
     })
-    expect(snapshotOf(knowledge).due?.items).toMatchObject([
+
+    expect(takeSnapshot(cache).due?.items).toMatchObject([
       {
         kind: 'certificate',
         what: '/a.crt on cp-1',
@@ -228,7 +237,7 @@ describe('the failures that a layer survives', () => {
     [
       'members without a leader',
       demo,
-      ({ etcd }) => etcd.map((one) => delete one.leaderId),
+      ({ etcd }) => etcd.map((member) => delete member.leaderId),
       { etcd: -2 },
     ],
     [
@@ -267,20 +276,21 @@ describe('the failures that a layer survives', () => {
     ],
     ['a hosted control plane', guest, () => {}, { 'api-server': 2 }],
     ['a hosted control plane behind one address', balancedGuest, () => {}, { 'api-server': 2 }],
-  ])('with %s', (_, cluster, spoil, expected) => {
-    expect(survived(knowing(cluster, spoil))).toMatchObject(expected)
+  ])('with %s', (_, cluster, mutate, expected) => {
+    expect(getFailureTolerance(createFilledCache(cluster, mutate))).toMatchObject(expected)
   })
 
   it('does not count a balancer whose reports have stopped', () => {
-    const knowledge = knowing()
-    knowledge.holders?.report('lb-1', true, nowMs)
-    knowledge.holders?.lose('lb-2')
-    expect(survived(knowledge).balancer).toBe(0)
+    const cache = createFilledCache()
+    cache.holders?.report('lb-1', true, nowMs)
+    cache.holders?.lose('lb-2')
+
+    expect(getFailureTolerance(cache).balancer).toBe(0)
   })
 })
 
 describe('drift', () => {
-  const planOf = (...steps: Partial<PlannedStep>[]): Plan => ({
+  const buildPlan = (...steps: Partial<PlannedStep>[]): Plan => ({
     v: 1,
     cluster: 'demo',
     stages: [],
@@ -299,7 +309,7 @@ describe('drift', () => {
 
   it('counts steps and edits, but not a check that fails', () => {
     const edits = [{ of: '/etc/haproxy/haproxy.cfg', lines: [], kept: true }]
-    const plan = planOf(
+    const plan = buildPlan(
       { machine: 'lb-1', reason: 'differs' },
       { state: 'done', edits },
       { id: 'claims/hold' },
@@ -313,7 +323,7 @@ describe('drift', () => {
   })
 
   it('is unknown if a machine could not be compared', () => {
-    expect(summariseDrift(planOf({ state: 'blocked', unobserved: true }))).toBeUndefined()
-    expect(summariseDrift({ ...planOf({ state: 'done' }), leftOut: ['w-1'] })).toBeUndefined()
+    expect(summariseDrift(buildPlan({ state: 'blocked', unobserved: true }))).toBeUndefined()
+    expect(summariseDrift({ ...buildPlan({ state: 'done' }), leftOut: ['w-1'] })).toBeUndefined()
   })
 })

@@ -13,7 +13,7 @@ import { changeOf, newStateForEachTest, root } from '../state-root.js'
 // The cluster is a lab that does not run, so nothing is sent anywhere.
 const name = 'watched-and-off'
 
-const textWith = (workers: number): string =>
+const renderClusterFile = (workers: number): string =>
   renderInitialClusterFile({ name, controlPlanes: 1, workers, balancers: 1, zones: 1 })
 
 let [file, stop] = ['', new AbortController()]
@@ -24,7 +24,7 @@ newStateForEachTest()
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   ;[file, stop, watcher] = [join(root, 'cluster.yaml'), new AbortController(), undefined]
-  writeFileSync(file, textWith(1))
+  writeFileSync(file, renderClusterFile(1))
 })
 
 afterEach(async () => {
@@ -34,7 +34,10 @@ afterEach(async () => {
 })
 
 const apply = async (workers: number): Promise<void> => {
-  const [state, { cluster }] = [getStateDir(name, 'lab'), loadCluster(textWith(workers), file)]
+  const [state, { cluster }] = [
+    getStateDir(name, 'lab'),
+    loadCluster(renderClusterFile(workers), file),
+  ]
   if (!cluster) throw new Error('the file does not load')
 
   mkdirSync(state.dir, { recursive: true })
@@ -47,11 +50,11 @@ const watch = async (): Promise<void> => {
   watcher = await watchCluster(file, { signal: stop.signal })
 }
 
-const eventually = (test: (snapshot: Snapshot) => void): Promise<void> =>
+const eventually = (assertion: (snapshot: Snapshot) => void): Promise<void> =>
   vi.waitFor(
     () => {
       vi.advanceTimersByTime(5000)
-      test(watcher.current())
+      assertion(watcher.current())
     },
     { timeout: 30_000, interval: 100 },
   )
@@ -78,7 +81,8 @@ it('survives an error in the file, and shows a new machine only when it is appli
   await watch()
   writeFileSync(file, 'spec: [')
   await eventually(({ troubles }) => expect(troubles).toEqual([expect.stringContaining('Q1001')]))
-  writeFileSync(file, textWith(2))
+
+  writeFileSync(file, renderClusterFile(2))
   await eventually(({ troubles }) => expect(troubles).toEqual([]))
 
   expect(watcher.current().machines).toHaveLength(3)
@@ -93,6 +97,7 @@ it('waits for a cluster that was removed, and watches the next one', async () =>
   await eventually(({ troubles }) =>
     expect(troubles).toEqual([expect.stringContaining('cannot watch the cluster')]),
   )
+
   await apply(1)
   await eventually(({ troubles }) => expect(troubles).toEqual([]))
 }, 60_000)
