@@ -84,7 +84,7 @@ const expectFaultsActive = async (): Promise<void> => {
   await expect(
     lab.fleet.dial(getAddress(isolatedMachine), 9999, { timeoutMs: 300 }),
   ).rejects.toMatchObject({
-    problem: { data: { reason: /no answer/ } },
+    problem: { data: { reason: expect.stringMatching(/no answer/) } },
   })
   expect(await probeSshPort(lab.fleet, getAddress(frozenMachine), 22, 500)).toBe('silent')
   expect(await probeSshPort(lab.fleet, getAddress(poweredOffMachine), 22, 300)).toBe('none')
@@ -99,7 +99,7 @@ const expectFaultsReverted = async (before: readonly (string | undefined)[]): Pr
   await expect(
     lab.fleet.dial(getAddress(isolatedMachine), 9999, { timeoutMs: 1000 }),
   ).rejects.toMatchObject({
-    problem: { data: { reason: /refused/ } },
+    problem: { data: { reason: expect.stringMatching(/refused/) } },
   })
   expect(await readLeftovers(isolatedMachine)).toBe('')
   expect(await listFaultRecordPaths(lab.paths)).toEqual([])
