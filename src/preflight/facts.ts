@@ -18,7 +18,7 @@ export interface HostFacts {
   /** The version of systemd. 0 = it is not installed. */
   systemd: number
   /** Missing tools that quorate needs before it can install packages. */
-  missingTools: string[]
+  lacks: string[]
   /** The number of subnets on the interfaces of a balancer that contain the virtual IP. */
   coveringRoutes: number
   /** Type of the container if the host is one. Undefined for other hosts. */
@@ -52,7 +52,7 @@ export interface HostFacts {
   /** MTU of each interface. */
   mtu: Record<string, number>
   missingModules: string[]
-  missingBinaries: string[]
+  missingPrograms: string[]
   activeUnits: string[]
   /** Configuration files that were not written by quorate. */
   foreignConfigs: string[]
@@ -75,7 +75,7 @@ export interface HostFacts {
   /** Number of running containers in each containerd namespace. Docker uses `moby`. */
   containers: Record<string, number>
   /** Non-default directories that the user's containerd is configured with. */
-  containerdDirectories: string[]
+  containerdFolders: string[]
   /** Name of the package server if packages are missing and the name cannot be resolved. */
   unresolved?: string
   nameServers: { address: string; answers: boolean }[]
@@ -146,7 +146,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     packageManager:
       (['apt', 'dnf'] as const).find((name) => name === getValue('packages')) ?? 'none',
     systemd: Number(getValue('systemd')),
-    missingTools: getValues('lacks'),
+    lacks: getValues('lacks'),
     coveringRoutes: Number(getValue('covering-routes')),
     ...(container ? { container } : {}),
     bootId: getValue('boot'),
@@ -165,7 +165,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     ...(getValue('ipv6-holder') ? { ipv6VirtualIpHolder: getValue('ipv6-holder') } : {}),
     mtu: parseMtus(getValue('ip')),
     missingModules: getValues('no-module'),
-    missingBinaries: getValues('no-program'),
+    missingPrograms: getValues('no-program'),
     activeUnits: getValues('active'),
     foreignConfigs: getValues('config'),
     listeners: getValues('listens').flatMap(parseListener),
@@ -179,7 +179,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
       : {}),
     ...(lines.has('trusts') ? { trusted: getValue('trusts').split(' ') } : {}),
     leftovers: getValues('there'),
-    containerdDirectories: getValues('containerd-folder'),
+    containerdFolders: getValues('containerd-folder'),
     containers: countByName(getValues('container-of')),
     nameServers: getValues('name-server').map((value) => {
       const [address = '', responds] = value.split(' ')

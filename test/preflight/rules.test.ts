@@ -130,7 +130,7 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [rocky, ['operating-system-not-tried (warning)']],
   [{ ...rocky, systemd: 239 }, ['operating-system-unsupported']],
   [
-    { ...rocky, missingTools: ['perl'], selinux: true },
+    { ...rocky, lacks: ['perl'], selinux: true },
     ['operating-system-not-tried (warning)', 'host-lacks-programs', 'selinux-enforcing'],
   ],
   [

@@ -14,7 +14,7 @@ directory.`,
   'Q6902 record-damaged': {
     title: 'Damaged record',
     message: '{file} line {line} is not a valid record: {reason}',
-    remedy: 'run quorate judge on an unmodified copy of the run directory',
+    remedy: 'run quorate judge DIR on an unmodified copy of the run directory',
     explain: `Records have one JSON object per line. Only the last line may be incomplete, which
 happens when a drill is killed. Any other invalid line means that the file was modified or that the
 disk is failing.

@@ -65,12 +65,12 @@ export const address: Rule = (subject) => {
  * package server.
  */
 export const nameServers: Rule = (subject) => {
-  const { container, missingBinaries, nameServers: servers, unresolved } = subject.facts
+  const { container, missingPrograms, nameServers: servers, unresolved } = subject.facts
   if (unresolved) {
     return [
       error(subject, 'name-not-resolved', {
         name: unresolved,
-        programs: missingBinaries.join(', '),
+        programs: missingPrograms.join(', '),
       }),
     ]
   }

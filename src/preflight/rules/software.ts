@@ -61,11 +61,11 @@ export const leftovers: Rule = (subject) => {
  */
 export const containerdDirectories: Rule = (subject) => {
   const { cluster, machine, facts } = subject
-  if (!nodes(cluster).includes(machine) || facts.containerdDirectories.length === 0) return []
+  if (!nodes(cluster).includes(machine) || facts.containerdFolders.length === 0) return []
 
   return [
     error(subject, 'containerd-folder-differs', {
-      folders: facts.containerdDirectories.join(' and '),
+      folders: facts.containerdFolders.join(' and '),
     }),
   ]
 }

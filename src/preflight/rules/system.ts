@@ -64,15 +64,15 @@ const packagesByTool: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, str
 }
 
 export const prerequisiteTools: Rule = (subject) => {
-  const { missingTools, packageManager } = subject.facts
-  if (missingTools.length === 0 || packageManager === 'none') return []
+  const { lacks, packageManager } = subject.facts
+  if (lacks.length === 0 || packageManager === 'none') return []
 
   const packages = [
-    ...new Set(missingTools.map((name) => packagesByTool[packageManager][name] ?? name)),
+    ...new Set(lacks.map((name) => packagesByTool[packageManager][name] ?? name)),
   ].join(' ')
   const command = `${packageManager === 'apt' ? 'apt-get' : 'dnf'} install -y ${packages}`
 
-  return [error(subject, 'host-lacks-programs', { programs: missingTools.join(', '), command })]
+  return [error(subject, 'host-lacks-programs', { programs: lacks.join(', '), command })]
 }
 
 export const cpuArchitecture: Rule = (subject) => {
