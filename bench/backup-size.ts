@@ -5,12 +5,12 @@ import { measure } from './support/command.js'
 import { collect, type Figure, notMeasured, report } from './support/figures.js'
 import { script } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // The commands that read or write all of etcd, with 200 and 2,000 MB in it. `backup create` runs in
 // turns with `etcdctl snapshot save`.
-const sizes = chosenFrom(['200', '2000']).map(Number)
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const sizes = selectCases(['200', '2000']).map(Number)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 /** etcd accepts requests of up to 1.5 MiB. */
 const valueBytes = 1_400_000
 const limitMs = 1_800_000

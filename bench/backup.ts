@@ -7,12 +7,12 @@ import { withReadOnlySession } from '../src/operate/access/find-target.js'
 import type { Session } from '../src/operate/access/session.js'
 import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { measure } from './support/command.js'
-import { collect, figuresOf, report } from './support/figures.js'
+import { collect, report, toFigures } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // Backup and restore of a cluster with 10,000 objects of 1 KB each. Clients measure the backup.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 const objectCount = 10_000
 const concurrency = 32
 const name = 'backup'
@@ -58,7 +58,7 @@ await withScratch(name, async ({ root, withCluster }) => {
       await fill(session)
       for (let round = 0; round < rounds; round++) {
         const work = () => measure(['backup', 'create', file, '--to', directory])
-        const { result, felt } = await measureDuring(
+        const { result, clientOutages } = await measureDuring(
           await toMeasuredCluster(session, provider),
           work,
         )
@@ -66,8 +66,8 @@ await withScratch(name, async ({ root, withCluster }) => {
 
         note(
           'backup create: requests that failed',
-          felt.some((client) => client.total > 0)
-            ? felt.reduce((sum, client) => sum + client.failed, 0)
+          clientOutages.some((client) => client.total > 0)
+            ? clientOutages.reduce((sum, client) => sum + client.failed, 0)
             : Number.NaN,
         )
       }
@@ -97,5 +97,5 @@ const goals: Readonly<Record<string, number>> = {
 
 report(
   'Backup and restore of a cluster with 10,000 objects: 3 control planes, 2 balancers, 2 workers',
-  figuresOf(values, goals),
+  toFigures(values, goals),
 )

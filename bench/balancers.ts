@@ -2,14 +2,14 @@ import { cpus, release } from 'node:os'
 import { join } from 'node:path'
 import { renderInitialClusterFile } from '../src/config/init.js'
 import type { BalancerKind } from '../src/model/cluster.js'
-import { drill, inWords, quorate, type Row, rowOf } from './support/drills.js'
-import { columns, notMeasured } from './support/figures.js'
+import { buildOutageRow, drill, formatSpread, quorate, type Row } from './support/drills.js'
+import { notMeasured, printColumns } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // Outages of new connections with each kind of balancer, for the same faults and on the same
 // machines, except for those that a balancer needs itself.
-const repeat = countFrom('QUORATE_BENCH_REPEAT', 1)
+const repeat = readCountSetting('QUORATE_BENCH_REPEAT', 1)
 const kinds: BalancerKind[] = ['haproxy-keepalived', 'nginx-keepalived', 'node-local']
 
 const faults = [
@@ -38,19 +38,21 @@ await withScratch('balancers', async ({ root, withCluster }) => {
 
     rowsByKind.set(
       kind,
-      new Map(faults.flatMap((id) => rowOf(id, runs) ?? []).map((row) => [row.fault, row])),
+      new Map(
+        faults.flatMap((id) => buildOutageRow(id, runs) ?? []).map((row) => [row.fault, row]),
+      ),
     )
   }
 })
 
 const formatCell = (row: Row | undefined): string =>
-  row ? `${inWords(row.span)} / ${inWords(row.longest)}` : '-'
+  row ? `${formatSpread(row.span)} / ${formatSpread(row.longest)}` : '-'
 
 console.error(
   '\nSpan from first to last failure / longest run of failures, milliseconds, new connections',
 )
 
-columns([
+printColumns([
   ['fault', ...kinds],
   ...faults.map((id) => [id, ...kinds.map((kind) => formatCell(rowsByKind.get(kind)?.get(id)))]),
 ])

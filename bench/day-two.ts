@@ -7,10 +7,10 @@ import { sumClientFigures } from '../src/operate/change/measured-change.js'
 import { getStateRoot } from '../src/operate/state/state.js'
 import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
-import { collect, figuresOf, report } from './support/figures.js'
-import { onMachinesOf } from './support/on-machines.js'
+import { collect, report, toFigures } from './support/figures.js'
+import { createMachineRunner } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // Changes of a cluster that serves users: an upgrade to the next minor version, a reboot of all
 // machines, a new machine for a control plane that was lost with its disk, and new certificate
@@ -18,10 +18,10 @@ import { chosenFrom, countFrom } from './support/settings.js'
 //   QUORATE_BENCH_ROUNDS=3   runs of each change
 //   QUORATE_BENCH_ONLY=upgrade,reboot,replace   only these
 //   QUORATE_BENCH_WORKERS=12   number of workers
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
-const only = chosenFrom(['replace', 'reboot', 'upgrade', 'rotate-ca', 'recover'])
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 1)
+const only = selectCases(['replace', 'reboot', 'upgrade', 'rotate-ca', 'recover'])
 const isSelected = (name: string): boolean => only.includes(name)
-const workers = countFrom('QUORATE_BENCH_WORKERS', 2)
+const workers = readCountSetting('QUORATE_BENCH_WORKERS', 2)
 const initialVersion = knownVersions.at(-2)
 
 const clusterText = renderInitialClusterFile({
@@ -111,7 +111,7 @@ const measureReplacement = async (file: string): Promise<void> => {
 const measureRecovery = async (file: string): Promise<void> => {
   const wipeEtcd =
     'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
-  await onMachinesOf(file)(['cp-2', 'cp-3'], wipeEtcd)
+  await createMachineRunner(file)(['cp-2', 'cp-3'], wipeEtcd)
   note('recover', (await measure(['recover', file, '--yes', 'day-two'])).ms / 1000)
 }
 
@@ -147,5 +147,5 @@ const goals: Readonly<Record<string, number>> = {
 
 report(
   `Changes of a cluster that serves users: 3 control planes, 2 balancers, ${workers} workers`,
-  figuresOf(values, goals),
+  toFigures(values, goals),
 )

@@ -1,9 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { agrees, type Comparison, improves } from './consequences/comparison.js'
-import { keepalivedComparisons } from './consequences/keepalived.js'
-import { proxyComparisons } from './consequences/proxies.js'
-import { columns, notMeasured, report } from './support/figures.js'
+import { type Comparison, correctionHelps, matchesPrediction } from './consequences/comparison.js'
+import { startKeepalivedComparisons } from './consequences/keepalived.js'
+import { startProxyComparisons } from './consequences/proxies.js'
+import { notMeasured, printColumns, report } from './support/figures.js'
 
 // Runs frequent mistakes, and doctor's corrections, with the real components, and compares the
 // result with the predicted consequence. Needs root, nft, haproxy, and nginx with its stream
@@ -25,8 +25,8 @@ setTimeout(() => delay.enable(), 10_000)
 const comparisons: Comparison[] = []
 
 for (const result of await Promise.allSettled([
-  ...proxyComparisons(),
-  ...keepalivedComparisons(),
+  ...startProxyComparisons(),
+  ...startKeepalivedComparisons(),
 ])) {
   if (result.status === 'fulfilled') comparisons.push(result.value)
   else notMeasured(String(result.reason))
@@ -50,13 +50,16 @@ const rows = comparisons.map((comparison) => {
     mistake: formatSeconds(comparison.mistakeMs),
     corrected: formatSeconds(comparison.correctedMs),
     verdict:
-      [!agrees(comparison) && 'NOT AS PREDICTED', !improves(comparison) && 'NOT CORRECTED']
+      [
+        !matchesPrediction(comparison) && 'NOT AS PREDICTED',
+        !correctionHelps(comparison) && 'NOT CORRECTED',
+      ]
         .filter(Boolean)
         .join(', ') || 'ok',
   }
 })
 
-columns([Object.keys(rows[0] ?? {}), ...rows.map((row) => Object.values(row))])
+printColumns([Object.keys(rows[0] ?? {}), ...rows.map((row) => Object.values(row))])
 const goal = { at: 'least', value: comparisons.length } as const
 
 report(
@@ -65,13 +68,13 @@ report(
     {
       name: 'mistakes with the predicted consequence',
       unit: '',
-      values: [comparisons.filter(agrees).length],
+      values: [comparisons.filter(matchesPrediction).length],
       goal,
     },
     {
       name: 'corrections that help',
       unit: '',
-      values: [comparisons.filter(improves).length],
+      values: [comparisons.filter(correctionHelps).length],
       goal,
     },
   ],

@@ -4,10 +4,10 @@ import { renderInitialClusterFile } from '../src/config/init.js'
 import { attempt, measure } from './support/command.js'
 import { collect, notMeasured, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // Both commands run in turns, so that the load of the computer affects them alike.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 15)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 15)
 
 const hosts = {
   'lb-1': ['render/golden/haproxy-fast.golden', 'fixtures/doctor/keepalived/keepalived.conf'],

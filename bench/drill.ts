@@ -15,10 +15,10 @@ import { withReadOnlySession } from '../src/operate/access/find-target.js'
 import { getObserveOptions } from '../src/operate/change/check-steps.js'
 import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { raisePriority } from '../src/operate/provider/raise-priority.js'
-import { tell } from './support/drills.js'
-import { columns, median } from './support/figures.js'
+import { logDrillEvent } from './support/drills.js'
+import { countNotReadyEvents } from './support/failover-counters.js'
+import { median, printColumns } from './support/figures.js'
 import { type Settings, settleGuide, withSettings } from './support/guide.js'
-import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
 // The outage of each single fault, with the timing profiles and with the settings of common guides
@@ -119,7 +119,7 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
 const measureSettings = (file: string, settings: Settings): Promise<SettingsResult> =>
   withReadOnlySession(
     file,
-    { emit: tell, signal: new AbortController().signal },
+    { emit: logDrillEvent, signal: new AbortController().signal },
     async (session, { provider }) => {
       const access = await toMeasuredCluster(session, provider)
       const observeOptions = await getObserveOptions(session)
@@ -163,7 +163,7 @@ const measureSettings = (file: string, settings: Settings): Promise<SettingsResu
           for (const [i, spec] of faults.entries()) runs[i]?.push(await measureFault(spec))
         }
 
-        return { runs, deadWorkers: await deadNodesOf(access, workers(cluster)) }
+        return { runs, deadWorkers: await countNotReadyEvents(access, workers(cluster)) }
       } finally {
         await clients.stop()
       }
@@ -238,7 +238,7 @@ await withScratch('drill', async (scratch) => {
     ...profiles.map(() => ''),
   ])
 
-  columns([headers, ...rows])
+  printColumns([headers, ...rows])
   const metadata = {
     title: 'Outage of each single fault',
     at: new Date().toISOString(),

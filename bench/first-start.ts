@@ -3,16 +3,16 @@ import { join } from 'node:path'
 import { ensureBundle } from '../src/bundle/ensure.js'
 import { defaults } from '../src/config/defaults.js'
 import { renderInitialClusterFile } from '../src/config/init.js'
-import { mirrorOf } from '../test/bundle/mirror.js'
-import { releaseServer } from '../test/bundle/release-server.js'
+import { buildReleaseMirror } from '../test/bundle/mirror.js'
+import { startReleaseServer } from '../test/bundle/release-server.js'
 import { measure } from './support/command.js'
-import { collect, figuresOf, report } from './support/figures.js'
+import { collect, report, toFigures } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // The first cluster on a computer with an empty cache and a fast network. A mirror on loopback
 // serves the binaries as releases.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 
 const bundleOptions = {
   kubernetesVersion: defaults.kubernetesVersion,
@@ -23,10 +23,10 @@ const bundleOptions = {
 const { values, note } = collect()
 
 await withScratch('first-start', async ({ root, withCluster }) => {
-  const { files, pinsDir } = await mirrorOf([await ensureBundle(bundleOptions)], root, {
+  const { files, pinsDir } = await buildReleaseMirror([await ensureBundle(bundleOptions)], root, {
     isCompressed: true,
   })
-  const server = await releaseServer(files)
+  const server = await startReleaseServer(files)
   const cache = join(root, 'cache')
 
   Object.assign(process.env, { QUORATE_RELEASES_URL: server.url, QUORATE_CACHE: cache })
@@ -57,4 +57,4 @@ await withScratch('first-start', async ({ root, withCluster }) => {
   }
 })
 
-report('The first cluster on a computer', figuresOf(values, {}))
+report('The first cluster on a computer', toFigures(values, {}))

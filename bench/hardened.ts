@@ -2,10 +2,10 @@ import { renderInitialClusterFile } from '../src/config/init.js'
 import { measure } from './support/command.js'
 import { collect, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // What the hardened profile adds to the time of `up`, in pairs.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 5)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 5)
 const { values, note } = collect()
 
 await withScratch('hardened', async (scratch) => {

@@ -5,11 +5,11 @@ import { planTree } from '../src/operate/change/engine.js'
 import { simulate } from '../test/drill/history/simulate.js'
 import { fakeWorld } from '../test/operate/fake-world.js'
 import { collect, type Figure, report } from './support/figures.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // Work that needs no machines, for a small and a ten times larger input. A ratio far above 10 is
 // growth that is worse than linear.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 const { values, note } = collect()
 
 const measureSeconds = async (work: () => unknown): Promise<number> => {

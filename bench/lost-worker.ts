@@ -4,10 +4,10 @@ import { packageFile } from '../src/package.js'
 import { imageArchives } from '../test/in-use/images.js'
 import { measure } from './support/command.js'
 import { drill } from './support/drills.js'
-import { collect, figuresOf, report } from './support/figures.js'
+import { collect, report, toFigures } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // What the node grace period costs an application. A long one hurts when a worker is lost, and a
 // short one when workers merely cannot reach the API.
@@ -27,7 +27,7 @@ const getOutageSeconds = ({ applications = [], effectProof }: FaultReport): numb
 
 await withScratch('lost-worker', async (scratch) => {
   const { nginx } = await imageArchives()
-  for (const settings of chosenFrom(['eager', 'fast', 'standard'])) {
+  for (const settings of selectCases(['eager', 'fast', 'standard'])) {
     await withSettings(scratch, settings as Settings, async (file) => {
       const kubectl = (...args: string[]): Promise<unknown> =>
         measure(['kubectl', '--file', file, '--', ...args])
@@ -40,7 +40,7 @@ await withScratch('lost-worker', async (scratch) => {
       const runs = await drill(
         file,
         Object.keys(faults),
-        countFrom('QUORATE_BENCH_ROUNDS', 1),
+        readCountSetting('QUORATE_BENCH_ROUNDS', 1),
         join(scratch.root, settings),
         probe,
       )
@@ -59,4 +59,4 @@ const goals = {
   [`standard: ${faults['worker-power']}`]: 20,
 }
 
-report('Outage of an application', figuresOf(values, goals), { firstColumn: 'Settings' })
+report('Outage of an application', toFigures(values, goals), { firstColumn: 'Settings' })

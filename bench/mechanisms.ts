@@ -1,17 +1,17 @@
 import { join } from 'node:path'
 import { renderInitialClusterFile } from '../src/config/init.js'
 import type { FaultReport } from '../src/drill/report/drill-report.js'
-import { drill, inWords, quorate, rowOf } from './support/drills.js'
-import { columns, notMeasured } from './support/figures.js'
+import { buildOutageRow, drill, formatSpread, quorate } from './support/drills.js'
+import { notMeasured, printColumns } from './support/figures.js'
 import {
-  coldStart,
-  endedWatches,
-  onMachinesOf,
-  processorShare,
-  restoredRoutes,
+  createMachineRunner,
+  measureColdStart,
+  measureCpuShare,
+  measureRouteRepair,
+  measureWatchClosure,
 } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // Measures the benefit of each mechanism that quorate adds to a machine: the same faults in the
 // same running cluster, with and without it, in turns. QUORATE_BENCH_ONLY=api-gate,sessions
@@ -70,8 +70,8 @@ const mechanisms: Record<string, Mechanism> = {
 }
 
 const otherMeasurements = ['watches', 'etcd-gate', 'network-watch', 'processor']
-const only = chosenFrom([...Object.keys(mechanisms), ...otherMeasurements])
-const rounds = countFrom('QUORATE_BENCH_REPEAT', 3)
+const only = selectCases([...Object.keys(mechanisms), ...otherMeasurements])
+const rounds = readCountSetting('QUORATE_BENCH_REPEAT', 3)
 
 const probes = [
   'new connection',
@@ -90,15 +90,15 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
 
   await withCluster(text, async (file) => {
     await quorate(['up', file])
-    const runOn = onMachinesOf(file)
-    if (only.includes('processor')) await processorShare(runOn, ['cp-1', 'lb-1', 'lb-2', 'w-1'])
-    if (only.includes('network-watch')) await restoredRoutes(runOn, controlPlanes)
+    const runOn = createMachineRunner(file)
+    if (only.includes('processor')) await measureCpuShare(runOn, ['cp-1', 'lb-1', 'lb-2', 'w-1'])
+    if (only.includes('network-watch')) await measureRouteRepair(runOn, controlPlanes)
 
     for (let round = 1; only.includes('watches') && round <= rounds; round++) {
-      const withSessions = await endedWatches(runOn, endpoint)
+      const withSessions = await measureWatchClosure(runOn, endpoint)
       await runOn(balancers, sessions.off)
 
-      const withoutSessions = await endedWatches(runOn, endpoint)
+      const withoutSessions = await measureWatchClosure(runOn, endpoint)
       await runOn(balancers, sessions.on)
       if (withSessions.length === 0) {
         notMeasured('watches: none ended, so none may have reached the frozen server')
@@ -108,7 +108,7 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
       )
     }
 
-    if (only.includes('etcd-gate')) await coldStart(runOn, controlPlanes, rounds)
+    if (only.includes('etcd-gate')) await measureColdStart(runOn, controlPlanes, rounds)
 
     const selected = Object.entries(mechanisms).filter(([name]) => only.includes(name))
     const runsByVariant = new Map<string, FaultReport[]>()
@@ -123,7 +123,7 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
         '--force-unhealthy',
       ])
       for (const fault of faults) {
-        if (!rowOf(fault, runs)) notMeasured(`${fault} in round ${round} of ${name}`)
+        if (!buildOutageRow(fault, runs)) notMeasured(`${fault} in round ${round} of ${name}`)
       }
       runsByVariant.set(name, [...(runsByVariant.get(name) ?? []), ...runs])
     }
@@ -140,19 +140,19 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
         faults.flatMap((fault) =>
           ['all', name].map((variant) => {
             const cells = probes.map((probe) =>
-              rowOf(fault, runsByVariant.get(variant) ?? [], probe),
+              buildOutageRow(fault, runsByVariant.get(variant) ?? [], probe),
             )
             return [
               fault,
               variant === 'all' ? `with ${name}` : `without ${name}`,
-              ...cells.map((row) => (row ? inWords(row.span) : '-')),
+              ...cells.map((row) => (row ? formatSpread(row.span) : '-')),
             ]
           }),
         ),
       )
 
       console.error('\nFrom the first to the last failure, milliseconds: median (least..most)')
-      columns([['fault', '', ...probes], ...rows])
+      printColumns([['fault', '', ...probes], ...rows])
     }
   })
 })

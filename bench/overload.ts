@@ -11,10 +11,10 @@ import { controlPlanes } from '../src/model/cluster.js'
 import { withReadOnlySession } from '../src/operate/access/find-target.js'
 import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { raisePriority } from '../src/operate/provider/raise-priority.js'
-import { tell } from './support/drills.js'
-import { columns } from './support/figures.js'
+import { logDrillEvent } from './support/drills.js'
+import { openWatches, readCounters, waitForLeaders } from './support/failover-counters.js'
+import { printColumns } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
-import { openWatches, readCounters, waitForLeaders } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
 // What a cluster does needlessly while all control planes are overloaded. Nothing has failed, so
@@ -172,7 +172,7 @@ const measureFault = async (
 const measureSettings = (file: string): Promise<string[][]> =>
   withReadOnlySession(
     file,
-    { emit: tell, signal: new AbortController().signal },
+    { emit: logDrillEvent, signal: new AbortController().signal },
     async (session, { provider }) => {
       const access = await toMeasuredCluster(session, provider)
       const clients = await startClients(access, { rates })
@@ -214,7 +214,7 @@ await withScratch('overload', async (scratch) => {
     ...headers.slice(1).map((_, column) => tables.map((table) => table[row]?.[column]).join(' / ')),
   ])
   console.error(`\nEach cell: ${settings.join(' / ')}`)
-  columns([headers, ...rows])
+  printColumns([headers, ...rows])
 
   const computer = { cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(

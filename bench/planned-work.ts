@@ -7,10 +7,10 @@ import { withReadOnlySession } from '../src/operate/access/find-target.js'
 import { toMeasuredCluster } from '../src/operate/change/measured-cluster.js'
 import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
-import { tell } from './support/drills.js'
-import { collect, figuresOf, report } from './support/figures.js'
+import { logDrillEvent } from './support/drills.js'
+import { collect, report, toFigures } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // Whether planned work loses a request. A client writes 50 times a second through the endpoint, and
 // repeats a failed write once, at once.
@@ -21,7 +21,7 @@ const commands: Readonly<Record<string, string[]>> = {
   renew: ['certs', 'renew'],
 }
 
-const only = chosenFrom(Object.keys(commands))
+const only = selectCases(Object.keys(commands))
 
 const text = renderInitialClusterFile({
   name: 'planned',
@@ -96,16 +96,17 @@ const measureWritesDuring = async (
 
 await withScratch('planned', async ({ withCluster }) => {
   await buildUpgradeBundles()
-  for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++) {
+  for (let round = 0; round < readCountSetting('QUORATE_BENCH_ROUNDS', 3); round++) {
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
       await withReadOnlySession(
         file,
-        { emit: tell, signal: new AbortController().signal },
+        { emit: logDrillEvent, signal: new AbortController().signal },
         async (session, { provider }) => {
           const { connections } = await toMeasuredCluster(session, provider)
-          for (const name of only)
+          for (const name of only) {
             await measureWritesDuring(connections.endpoint, commands[name] ?? [], file)
+          }
         },
       )
     })
@@ -116,4 +117,4 @@ const goals = Object.fromEntries(
   Object.keys(values).flatMap((name) => (name.endsWith('twice') ? [[name, 0]] : [])),
 )
 
-report('Planned work under 50 writes a second', figuresOf(values, goals))
+report('Planned work under 50 writes a second', toFigures(values, goals))

@@ -8,14 +8,14 @@ import { findRunningTarget } from '../src/operate/access/find-target.js'
 import { pauseImage } from '../src/render/containerd.js'
 import { attempt, measure } from './support/command.js'
 import { collect, type Figure, notMeasured, report } from './support/figures.js'
-import { onMachinesOf, script } from './support/on-machines.js'
+import { createMachineRunner, script } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // The time until a command is refused. A lab knows which machines are off. For an unresponsive one,
 // quorate has to wait, as for a host.
-const states = chosenFrom(['all machines respond', 'one is silent', 'one is off'])
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const states = selectCases(['all machines respond', 'one is silent', 'one is off'])
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 const connectSeconds = 10
 const name = 'refusals'
 const text = renderInitialClusterFile({
@@ -35,7 +35,7 @@ await withScratch(name, ({ root, withCluster }) =>
       return join(root, fileName)
     }
 
-    const runOn = onMachinesOf(file)
+    const runOn = createMachineRunner(file)
     const kubectl = (...args: string[]) => measure(['kubectl', '--file', file, '--', ...args])
     await measure(['up', file])
 

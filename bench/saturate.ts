@@ -2,11 +2,11 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { cpus, loadavg, release } from 'node:os'
 import { type FailoverCounts, watchMoves } from '../src/operate/commands/watch-moves.js'
 import { measure } from './support/command.js'
-import { tell } from './support/drills.js'
+import { logDrillEvent } from './support/drills.js'
 import { report } from './support/figures.js'
 import { withSettings } from './support/guide.js'
 import { type Scratch, withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // Whether the profile `fast` causes failovers while all CPUs are busy.
 //   QUORATE_BENCH_MINUTES=10   duration
@@ -50,7 +50,7 @@ const measureFailovers = (scratch: Scratch, minutes: number): Promise<void> =>
 
     try {
       moves = await watchMoves(file, minutes * 60_000, {
-        emit: tell,
+        emit: logDrillEvent,
         signal: new AbortController().signal,
       })
     } finally {
@@ -79,5 +79,5 @@ const measureFailovers = (scratch: Scratch, minutes: number): Promise<void> =>
   })
 
 await withScratch('saturate', (scratch) =>
-  measureFailovers(scratch, countFrom('QUORATE_BENCH_MINUTES', 10)),
+  measureFailovers(scratch, readCountSetting('QUORATE_BENCH_MINUTES', 10)),
 )

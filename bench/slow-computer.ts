@@ -8,11 +8,11 @@ import { runProcess } from '../src/machine/process.js'
 import { main, measure } from './support/command.js'
 import { collect, type Figure, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // The quick drill of the default cluster, with the lab and the drill on one CPU: how often it
 // passes, and what its probes cost.
-const repeat = countFrom('QUORATE_BENCH_REPEAT', 5)
+const repeat = readCountSetting('QUORATE_BENCH_REPEAT', 5)
 const name = 'one-processor'
 const cpu = 0
 

@@ -9,7 +9,7 @@ import { openLink } from '../test/e2e/link.js'
 import { quorate } from '../test/e2e/quorate.js'
 import { labImage, labState, machinesOnly } from '../test/e2e/support.js'
 import { collect, report } from './support/figures.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // How many network round trips a command costs when it changes nothing, with 100 ms between the
 // operator and the hosts.
@@ -17,7 +17,7 @@ import { countFrom } from './support/settings.js'
 const roundTripMs = 100
 /** New machines are busy for a while. */
 const settleMs = 20_000
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 5)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 5)
 const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7').split(',').map(Number)
 const [name, subnet] = ['bench-link', '10.99.0.0/24']
 const { values, note } = collect()

@@ -3,14 +3,14 @@ import { renderInitialClusterFile } from '../src/config/init.js'
 import { measure } from './support/command.js'
 import { type Figure, median, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { chosenFrom, countFrom } from './support/settings.js'
+import { readCountSetting, selectCases } from './support/settings.js'
 
 // How long each topology takes to build and pass its checks, compared with the default. Those that
 // need the user's own etcd or balancer, or another cluster (a hosted control plane), are timed in
 // the tests that provide these.
 //   QUORATE_BENCH_ROUNDS=3            runs of each topology
 //   QUORATE_BENCH_ONLY=default,five   only these topologies
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 1)
 
 const examples = [
   'single',
@@ -47,7 +47,7 @@ const topologies: [name: string, text: string][] = [
   ]),
 ]
 
-const only = chosenFrom(topologies.map(([name]) => name))
+const only = selectCases(topologies.map(([name]) => name))
 const files = topologies.filter(([name]) => only.includes(name))
 
 const times: Record<string, number[]> = {}

@@ -7,11 +7,11 @@ import { measure } from './support/command.js'
 import { collect, type Figure, median, report } from './support/figures.js'
 import { kubeadmByHand } from './support/kubeadm-by-hand.js'
 import { type Scratch, withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // The main task of quorate: from nothing to a cluster whose checks pass. Compared with kubeadm on
 // the same machines, following the common guides, in pairs.
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 
 const renderClusterFile = (name: string): string =>
   renderInitialClusterFile({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })

@@ -3,13 +3,13 @@ import { pause } from '../src/base/clock.js'
 import { renderInitialClusterFile } from '../src/config/init.js'
 import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { drill, quorate, requireRow } from './support/drills.js'
-import { columns, median } from './support/figures.js'
+import { median, printColumns } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // The outage for each fault of the balancers, with keepalived and with Pacemaker. The three
 // balancers have no other role, so that no election of etcd adds to an outage.
-const repeat = countFrom('QUORATE_BENCH_REPEAT', 1)
+const repeat = readCountSetting('QUORATE_BENCH_REPEAT', 1)
 const kinds = ['haproxy-keepalived', 'haproxy-pacemaker'] as const
 
 /** A row whose fault has the same id with both kinds of balancer. */
@@ -127,7 +127,7 @@ const rows = faults.map(([label, ...ids]) => [
   ),
 ])
 
-columns([headers, ...rows])
+printColumns([headers, ...rows])
 
 const figures = kinds.flatMap((balancer, i) =>
   (runs[i] ?? []).map(({ id, verdict, reasons, predicted, measured, virtualIp }) => {

@@ -11,19 +11,19 @@ import { getObserveOptions } from '../src/operate/change/check-steps.js'
 import { listWatchedParts } from '../src/operate/watch/checks.js'
 import { findDrift } from '../src/operate/watch/drift.js'
 import { pollIntervalsMs } from '../src/operate/watch/facts.js'
-import { drawnWith, startBrowser } from '../test/dashboard/page/browser.js'
+import { listDrawnMachines, startBrowser } from '../test/dashboard/page/browser.js'
 import { main, measure, start, stopAll } from './support/command.js'
 import { collect, type Figure, median, report } from './support/figures.js'
-import { carriersTime, machinesTime, timeOf } from './support/lab-time.js'
+import { readMachinesCpuMs, readTotalCpuMs, readTransportCpuMs } from './support/lab-time.js'
 import { withScratch } from './support/scratch.js'
-import { countFrom } from './support/settings.js'
+import { readCountSetting } from './support/settings.js'
 
 // What the exporter and an open dashboard cost, and how fast the page shows a failover.
 //   QUORATE_BENCH_FILE    the file of a running lab with keepalived, instead of a new one
 //   QUORATE_BENCH_BEFORE  dist/cli/main.js of another version, to compare `quorate --help` with
 const { values, note } = collect()
 const [windowMs, restMs, startMs] = [300_000, 30_000, 16_000]
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
 const { signal } = new AbortController()
 
 /**
@@ -64,8 +64,8 @@ const watch = (file: string): Promise<void> =>
         readOwnCpuMs = (): number => 0,
       ): Promise<Rates & { seconds: number }> => {
         const read = () => ({
-          ...machinesTime(lab, cluster),
-          here: carriersTime(lab, cluster),
+          ...readMachinesCpuMs(lab, cluster),
+          here: readTransportCpuMs(lab, cluster),
           atMs: performance.now(),
         })
 
@@ -91,7 +91,7 @@ const watch = (file: string): Promise<void> =>
         await sleep(startMs)
         return measureRates(
           () => sleep(windowMs),
-          () => timeOf([pid]),
+          () => readTotalCpuMs([pid]),
         )
       }
 
@@ -106,7 +106,7 @@ const watch = (file: string): Promise<void> =>
       )
       const rarePolls: (Rates & { seconds: number; everyMs: number })[] = []
 
-      const readBenchmarkCpuMs = (): number => timeOf([process.pid])
+      const readBenchmarkCpuMs = (): number => readTotalCpuMs([process.pid])
       for (const [everyMs, parts] of rareParts) {
         rarePolls.push({
           everyMs,
@@ -184,7 +184,7 @@ const watch = (file: string): Promise<void> =>
 
         for (const [label, stop] of Object.entries(faults)) {
           for (let round = 0; round < rounds; round++) {
-            const [holder] = await drawnWith(page, 'data-holds')
+            const [holder] = await listDrawnMachines(page, 'data-holds')
             if (!holder) throw new Error('the page shows no holder')
 
             const newHolderShown = waitForNewHolder(page, holder)

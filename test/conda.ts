@@ -6,7 +6,7 @@ import { testCache } from './in-use/images.js'
  * Directory with conda-forge's build of a version of Kubernetes. The first call on a computer
  * installs it into the cache, with micromamba.
  */
-export const kubernetesOfConda = async (version: string): Promise<string> => {
+export const ensureCondaKubernetes = async (version: string): Promise<string> => {
   const dir = await testCache.produce(`kubernetes-${version}-${process.arch}`, async (out) => {
     const packages = ['client', 'node', 'server'].map((part) => `kubernetes-${part}=${version}`)
     await runProcess(

@@ -90,8 +90,9 @@ describe('imports', () => {
 
   it('have no cycle between directories of one rank', () => {
     const dependencies = new Map<string, Set<string>>()
-    for (const { from, to } of edges)
+    for (const { from, to } of edges) {
       dependencies.set(from, (dependencies.get(from) ?? new Set()).add(to))
+    }
 
     const cycles: string[] = []
 
@@ -101,8 +102,9 @@ describe('imports', () => {
         return
       }
 
-      for (const dependency of dependencies.get(directory) ?? [])
+      for (const dependency of dependencies.get(directory) ?? []) {
         walk(dependency, [...path, directory])
+      }
     }
 
     for (const directory of dependencies.keys()) walk(directory, [])

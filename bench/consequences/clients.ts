@@ -25,7 +25,7 @@ const open = (host: string, path: string, limitMs: number) =>
   })
 
 /** Whether a request on a new connection succeeds in time. */
-export const succeeds = (host: string, limitMs = timeoutMs): Promise<boolean> =>
+export const requestSucceeds = (host: string, limitMs = timeoutMs): Promise<boolean> =>
   new Promise((resolve) => {
     open(host, '/api', limitMs)
       .on('response', (response) => resolve(response.resume().statusCode === 200))
@@ -41,7 +41,7 @@ const probe = async (
   const probes = []
   for (let atMs = 0; atMs < forMs; atMs = performance.now() - start) {
     probes.push(
-      succeeds(host, limitMs).then((ok) => ({
+      requestSucceeds(host, limitMs).then((ok) => ({
         atMs,
         ok,
         tookMs: performance.now() - start - atMs,
@@ -55,13 +55,13 @@ const probe = async (
 }
 
 /** The time until the last new connection that fails. */
-export const outageMs = async (host: string, forMs: number): Promise<number> => {
+export const measureOutageMs = async (host: string, forMs: number): Promise<number> => {
   const lastMs = (await probe(host, forMs, timeoutMs)).findLast(({ ok }) => !ok)?.atMs ?? 0
   return lastMs > forMs - 2000 ? Number.POSITIVE_INFINITY : lastMs
 }
 
 /** The longest wait of the connections that are opened in the next two seconds. */
-export const longestWaitMs = async (host: string, limitMs: number): Promise<number> =>
+export const measureLongestWaitMs = async (host: string, limitMs: number): Promise<number> =>
   Math.max(...(await probe(host, 2000, limitMs)).map(({ tookMs }) => tookMs))
 
 /** Opens a watch that sends no pings. `closedMs` is the time until the proxy closes it. */

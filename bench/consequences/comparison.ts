@@ -16,8 +16,8 @@ export interface Comparison {
 /** Allows for the interval between two probes of one server, and the delays of a busy computer. */
 const toleranceMs = 1500
 
-export const agrees = ({ predicted, mistakeMs }: Comparison): boolean =>
+export const matchesPrediction = ({ predicted, mistakeMs }: Comparison): boolean =>
   mistakeMs >= predicted.lowMs - toleranceMs && mistakeMs <= predicted.highMs + toleranceMs
 
-export const improves = ({ mistakeMs, correctedMs, longerIsBetter }: Comparison): boolean =>
+export const correctionHelps = ({ mistakeMs, correctedMs, longerIsBetter }: Comparison): boolean =>
   longerIsBetter ? correctedMs > mistakeMs : correctedMs < mistakeMs

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import {
-  type Case,
+  buildConfigPair,
   cases,
-  correctedPair,
-  findingsOfPair,
-  pairOf,
-} from '../../test/doctor/keepalived-files.js'
-import { runInside } from '../../test/real/inside.js'
-import { findPrograms } from '../../test/real/programs.js'
+  correctPair,
+  diagnosePair,
+  type KeepalivedCase,
+} from '../../test/doctor/keepalived/configs.js'
+import { findRealBinaries } from '../../test/real/binaries.js'
+import { runInSandbox } from '../../test/real/inside.js'
 import type { Comparison } from './comparison.js'
 
 const timeoutS = 45
@@ -25,7 +25,7 @@ const measureOutageMs = async (
     '/pair': readFileSync('bench/on-machine/vrrp-pair.sh', 'utf8'),
   }
 
-  const { exit, output } = await runInside(root, files, ['/pair', fault, String(timeoutS)], {
+  const { exit, output } = await runInSandbox(root, files, ['/pair', fault, String(timeoutS)], {
     address: '10.99.0.2',
     timeoutMs: 120_000,
   })
@@ -36,11 +36,11 @@ const measureOutageMs = async (
 
 const compare = async (
   root: string,
-  { rule: name, parts, holder, fault }: Case,
+  { rule: name, parts, holder, fault }: KeepalivedCase,
 ): Promise<Comparison> => {
   const rule = `keepalived/${name}`
-  const pair = pairOf(parts, holder)
-  const finding = findingsOfPair(pair).find(
+  const pair = buildConfigPair(parts, holder)
+  const finding = diagnosePair(pair).find(
     (candidate) => candidate.rule === rule && candidate.host === 'lb-1',
   )
   if (!finding) throw new Error(`doctor does not find ${rule}`)
@@ -52,11 +52,11 @@ const compare = async (
     description: fault ? `outage after ${fault}` : 'outage without a fault',
     predicted: predicted === 'until repaired' ? { lowMs: endless, highMs: endless } : predicted,
     mistakeMs: await measureOutageMs(root, pair, fault),
-    correctedMs: await measureOutageMs(root, correctedPair(pair), fault),
+    correctedMs: await measureOutageMs(root, correctPair(pair), fault),
   }
 }
 
-export const keepalivedComparisons = (): Promise<Comparison>[] => {
-  const binaries = findPrograms()
+export const startKeepalivedComparisons = (): Promise<Comparison>[] => {
+  const binaries = findRealBinaries()
   return cases.map(async (testCase) => compare((await binaries).root, testCase))
 }

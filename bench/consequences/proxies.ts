@@ -7,9 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import type { Finding } from '../../src/doctor/finding.js'
 import { type Fault, startApiServer } from './api-servers.js'
-import { longestWaitMs, outageMs, succeeds, watch } from './clients.js'
+import { measureLongestWaitMs, measureOutageMs, requestSucceeds, watch } from './clients.js'
 import type { Comparison } from './comparison.js'
-import { corrected } from './corrected.js'
+import { withCorrections } from './corrected.js'
 
 const streamModule = '/usr/lib/nginx/modules/ngx_stream_module.so'
 
@@ -169,15 +169,15 @@ const run = async (testCase: Case, text: string, network: string): Promise<numbe
     await sleep(12_000 + Math.random() * 2000)
 
     const openWatch = testCase.measure === 'life of a watch' ? await watch(host, runMs) : undefined
-    if (testCase.fault && !openWatch && !(await succeeds(host))) {
+    if (testCase.fault && !openWatch && !(await requestSucceeds(host))) {
       throw new Error(`${testCase.rule}: the proxy does not work before the fault`)
     }
 
     if (testCase.fault) servers[0]?.inject(testCase.fault)
     return await (openWatch?.closedMs ??
       (testCase.measure === 'outage'
-        ? outageMs(host, testCase.fault ? runMs : 10_000)
-        : longestWaitMs(host, runMs)))
+        ? measureOutageMs(host, testCase.fault ? runMs : 10_000)
+        : measureLongestWaitMs(host, runMs)))
   } finally {
     proxy.kill('SIGKILL')
     for (const server of servers) server.close()
@@ -199,7 +199,7 @@ const compare = async (testCase: Case, index: number): Promise<Comparison> => {
 
   const [mistakeMs, correctedMs] = await Promise.all([
     run(testCase, text, `198.18.${index}`),
-    run(testCase, corrected(text, finding.correction), `198.19.${index}`),
+    run(testCase, withCorrections(text, finding.correction), `198.19.${index}`),
   ])
 
   return {
@@ -216,7 +216,7 @@ const compare = async (testCase: Case, index: number): Promise<Comparison> => {
  * Starts the cases of haproxy and nginx, or those whose rules are in QUORATE_BENCH_ONLY.
  * It makes 198.18.0.0/15 local, so it needs a network namespace of its own.
  */
-export const proxyComparisons = (): Promise<Comparison>[] => {
+export const startProxyComparisons = (): Promise<Comparison>[] => {
   execFileSync('ip', ['route', 'add', 'local', '198.18.0.0/15', 'dev', 'lo'])
   const only = process.env.QUORATE_BENCH_ONLY?.split(',')
   return cases.filter(({ rule }) => only?.includes(rule) ?? true).map(compare)

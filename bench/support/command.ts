@@ -28,7 +28,7 @@ export const stopAll = (): Promise<unknown> =>
     }),
   )
 
-export interface Measured {
+export interface CommandMeasurement {
   exit: number
   out: string
   err: string
@@ -46,7 +46,10 @@ const readPeakMiB = async (pid: number): Promise<number> => {
 }
 
 /** Runs quorate and measures it from outside, whatever its exit status. */
-export const attempt = async (args: readonly string[], limitMs = 300_000): Promise<Measured> => {
+export const attempt = async (
+  args: readonly string[],
+  limitMs = 300_000,
+): Promise<CommandMeasurement> => {
   const startedMs = performance.now()
   const child = start(args)
   let [out, err, peakMiB] = ['', '', 0]
@@ -77,7 +80,10 @@ export const attempt = async (args: readonly string[], limitMs = 300_000): Promi
 /**
  * Like `attempt`, but throws if quorate fails, because the figures of a failed run mean nothing.
  */
-export const measure = async (args: readonly string[], limitMs?: number): Promise<Measured> => {
+export const measure = async (
+  args: readonly string[],
+  limitMs?: number,
+): Promise<CommandMeasurement> => {
   const result = await attempt(args, limitMs)
   const { exit, out, err } = result
   if (exit !== 0) throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${out}\n${err}`)

@@ -8,7 +8,7 @@ import { start } from './command.js'
 import { median } from './figures.js'
 
 /** Prints one line on standard error for each finished fault and each warning. */
-export const tell = (event: EventBody): void => {
+export const logDrillEvent = (event: EventBody): void => {
   if (event.type === 'drill.fault.done') {
     console.error(
       `  ${event.n}/${event.of} ${event.fault}: ${Math.round(event.spanMs)} ms, longest ${Math.round(event.longestMs)} ms, ${event.verdict}`,
@@ -32,7 +32,7 @@ export const quorate = async (
     err = (err + chunk.toString('utf8')).slice(-4000)
   })
   createInterface({ input: child.stdout }).on('line', (line) => {
-    if (line.startsWith('{"v":1')) tell(JSON.parse(line) as EventBody)
+    if (line.startsWith('{"v":1')) logDrillEvent(JSON.parse(line) as EventBody)
   })
 
   const exit = await new Promise<number>((resolve) =>
@@ -128,7 +128,7 @@ const spread = (values: readonly number[]): Row['span'] => ({
 })
 
 /** Undefined if there are no valid runs. */
-export const rowOf = (
+export const buildOutageRow = (
   fault: string,
   runs: readonly FaultReport[],
   probe = 'new connection',
@@ -173,7 +173,7 @@ export const requireRow = (
   repeat: number,
   probe?: string,
 ): Row => {
-  const row = rowOf(fault, runs, probe)
+  const row = buildOutageRow(fault, runs, probe)
   if (!row || row.n < repeat) {
     throw new Error(`could not measure ${fault}: ${row?.n ?? 0} of ${repeat} runs are valid`)
   }
@@ -181,7 +181,7 @@ export const requireRow = (
 }
 
 /** Formats a median with its range, such as `1060 (880..2360)`. */
-export const inWords = (range: Row['span']): string => {
+export const formatSpread = (range: Row['span']): string => {
   const ms = (value: number): string => `${Math.round(value)}`
   return range.min === range.max
     ? ms(range.median)

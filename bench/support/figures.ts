@@ -34,7 +34,7 @@ export interface Figure {
 }
 
 /** Converts collected seconds and request counts to figures, with their upper limits as goals. */
-export const figuresOf = (
+export const toFigures = (
   values: Readonly<Record<string, number[]>>,
   limits: Readonly<Record<string, number>>,
 ): Figure[] =>
@@ -58,7 +58,7 @@ const formatNumber = (value: number): string =>
   Math.abs(value) < 10 ? value.toFixed(2) : value.toFixed(1)
 
 /** Prints aligned columns on standard error. */
-export const columns = (rows: readonly (readonly string[])[]): void => {
+export const printColumns = (rows: readonly (readonly string[])[]): void => {
   const widths = rows[0]?.map((_, i) => Math.max(...rows.map((row) => (row[i] ?? '').length))) ?? []
   for (const row of rows) {
     console.error(
@@ -105,7 +105,7 @@ export const report = (
 
   const table = [['figure', 'median', 'min .. max', 'n', 'goal'], ...rows]
   console.error(`\n${title}`)
-  columns(table)
+  printColumns(table)
 
   const missing = figures
     .filter((figure) => !isMeasured(figure.values))

@@ -17,13 +17,13 @@ const readProcFile = (pid: number, name: string): string => {
  * Milliseconds of CPU time of these processes and of their exited children: fields 14 to 17 of
  * proc(5), in hundredths of a second.
  */
-export const timeOf = (pids: readonly number[]): number =>
+export const readTotalCpuMs = (pids: readonly number[]): number =>
   pids
     .flatMap((pid) => readProcFile(pid, 'stat').replace(/.*\) /s, '').split(' ').slice(11, 15))
     .reduce((sum, ticks) => sum + 10 * Number(ticks), 0)
 
 /** The CPU time of all lab machines, and of those components that a watcher never queries. */
-export const machinesTime = (
+export const readMachinesCpuMs = (
   lab: Lab,
   { machines }: Cluster,
 ): { machines: number; unqueried: number } => {
@@ -34,17 +34,17 @@ export const machinesTime = (
     ),
   )
 
-  return { machines: timeOf(pids), unqueried: timeOf(unqueried) }
+  return { machines: readTotalCpuMs(pids), unqueried: readTotalCpuMs(unqueried) }
 }
 
 /**
  * The CPU time of the local processes that carry connections into a lab: its relay and the SSH
  * masters.
  */
-export const carriersTime = (lab: Lab, { name }: Cluster): number => {
+export const readTransportCpuMs = (lab: Lab, { name }: Cluster): number => {
   const marks = [lab.paths.relaySocket, `ssh: ${getControlDir(`lab/${name}`)}`]
   const pids = readdirSync('/proc').map(Number).filter(Number.isInteger)
-  return timeOf(
+  return readTotalCpuMs(
     pids.filter((pid) => marks.some((mark) => readProcFile(pid, 'cmdline').includes(mark))),
   )
 }

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { packageFile } from '../../src/package.js'
 import { measure } from './command.js'
-import { columns, isMeasured, median, notMeasured } from './figures.js'
+import { isMeasured, median, notMeasured, printColumns } from './figures.js'
 
 /**
  * Runs shell commands on machines of a running cluster, in parallel. Returns the output of each.
  */
 export type OnMachines = (machines: readonly string[], script: string) => Promise<string[]>
 
-export const onMachinesOf =
+export const createMachineRunner =
   (file: string): OnMachines =>
   (machines, script) =>
     Promise.all(
@@ -41,7 +41,7 @@ const parseNumber = (text: string): number => Number.parseFloat(text)
  * Removes pod routes and masquerading, and measures the time until they are restored, with and
  * without the watcher.
  */
-export const restoredRoutes = async (
+export const measureRouteRepair = async (
   runOn: OnMachines,
   machines: readonly string[],
 ): Promise<void> => {
@@ -52,7 +52,7 @@ export const restoredRoutes = async (
   console.error(
     '\nPod routes removed: milliseconds until they are back (15,000 or more: not at all)',
   )
-  columns([
+  printColumns([
     buildRow('with network-watch', withWatcher.map(parseNumber)),
     buildRow('without network-watch', withoutWatcher.map(parseNumber)),
   ])
@@ -62,7 +62,7 @@ export const restoredRoutes = async (
  * Kills every etcd member and starts all of them at the same time. Measures the time from the last
  * start until the last member serves.
  */
-export const coldStart = async (
+export const measureColdStart = async (
   runOn: OnMachines,
   machines: readonly string[],
   rounds: number,
@@ -82,7 +82,9 @@ export const coldStart = async (
   }
 
   console.error('\nAll etcd members start at once: milliseconds until every member serves')
-  columns(Object.entries(durations).map(([gate, values]) => buildRow(`${gate} etcd-gate`, values)))
+  printColumns(
+    Object.entries(durations).map(([gate, values]) => buildRow(`${gate} etcd-gate`, values)),
+  )
 }
 
 /**
@@ -90,7 +92,10 @@ export const coldStart = async (
  * Returns the milliseconds until each lost watch has ended, so that its client can connect to
  * another server.
  */
-export const endedWatches = async (runOn: OnMachines, endpoint: string): Promise<number[]> => {
+export const measureWatchClosure = async (
+  runOn: OnMachines,
+  endpoint: string,
+): Promise<number[]> => {
   const at = Date.now() + 5000
   const end = at + 8000
   const [[out = '']] = await Promise.all([
@@ -102,7 +107,7 @@ export const endedWatches = async (runOn: OnMachines, endpoint: string): Promise
 }
 
 /** Number of processes of each unit and their share of one CPU while the cluster is idle. */
-export const processorShare = async (
+export const measureCpuShare = async (
   runOn: OnMachines,
   machines: readonly string[],
 ): Promise<void> => {
@@ -129,5 +134,5 @@ export const processorShare = async (
 
   if (rows.length === 0) notMeasured('CPU time: no process of any unit was found')
   console.error(`\nAt rest, ${seconds} s`)
-  columns(rows)
+  printColumns(rows)
 }

@@ -2,7 +2,7 @@
  * Reads a count, such as the number of rounds, from the environment. Throws for a value with which
  * nothing would be measured.
  */
-export const countFrom = (variable: string, defaultCount: number): number => {
+export const readCountSetting = (variable: string, defaultCount: number): number => {
   const count = Number(process.env[variable] ?? defaultCount)
   if (!Number.isInteger(count) || count < 1) {
     throw new Error(`${variable} must be a whole number of at least 1`)
@@ -11,7 +11,7 @@ export const countFrom = (variable: string, defaultCount: number): number => {
 }
 
 /** The names in QUORATE_BENCH_ONLY, or all. Throws for a name that the benchmark does not have. */
-export const chosenFrom = (names: readonly string[]): readonly string[] => {
+export const selectCases = (names: readonly string[]): readonly string[] => {
   const selected = process.env.QUORATE_BENCH_ONLY?.split(',') ?? names
   const unknown = selected.find((name) => !names.includes(name))
   if (unknown !== undefined) {

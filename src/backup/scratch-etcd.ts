@@ -18,7 +18,7 @@ export interface LocalSnapshot {
   name: string
   path: string
   /** Provides a runner that has etcd and etcdutl. */
-  withWorkplace: WithScratchRunner
+  withScratchRunner: WithScratchRunner
   signal?: AbortSignal | undefined
 }
 
@@ -37,7 +37,7 @@ const dialUnixSocket =
 export const withScratchEtcd = <T>(
   snapshot: LocalSnapshot,
   work: (client: EtcdClient) => Promise<T>,
-): Promise<T> => snapshot.withWorkplace((runner) => runScratchEtcd(runner, snapshot, work))
+): Promise<T> => snapshot.withScratchRunner((runner) => runScratchEtcd(runner, snapshot, work))
 
 const runScratchEtcd = async <T>(
   runner: ScratchRunner,

@@ -158,7 +158,7 @@ const sameConfigCheck = defineCheck({
   steady: true,
   // A change preserves manual edits. Its steps remove any other difference when they write the
   // files.
-  userRepairs: () => true,
+  needsManualRepair: () => true,
   applies: (cluster) => listProxyMachines(cluster).length > 1,
   requires: [needsManagedConfiguration],
   evaluate: (cluster, observed) => {

@@ -49,7 +49,7 @@ export interface Check {
    * Whether only the user can repair a failure. A change does not wait for such a check if it was
    * already failing before the change.
    */
-  userRepairs(cluster: Cluster): boolean
+  needsManualRepair(cluster: Cluster): boolean
   /** Whether the cluster has the component at all. Otherwise the check is not mentioned. */
   applies(cluster: Cluster): boolean
   /** Preconditions. If one is not met, the check is shown as not applicable. */
@@ -66,7 +66,7 @@ interface CheckDefinition {
   after?: readonly string[]
   steady?: boolean
   advice?: boolean
-  userRepairs?: (cluster: Cluster) => boolean
+  needsManualRepair?: (cluster: Cluster) => boolean
   applies?: (cluster: Cluster) => boolean
   requires?: readonly Condition[]
   evaluate: (cluster: Cluster, observed: Observed, live: Live) => Evaluation
@@ -206,7 +206,7 @@ export const defineCheck = (definition: CheckDefinition): Check => ({
   after: definition.after ?? [],
   steady: definition.steady ?? false,
   advice: definition.advice ?? false,
-  userRepairs: definition.userRepairs ?? (() => false),
+  needsManualRepair: definition.needsManualRepair ?? (() => false),
   applies: definition.applies ?? (() => true),
   requires: definition.requires ?? [],
   evaluate: (cluster, observed, live = {}) => {

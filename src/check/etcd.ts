@@ -162,7 +162,7 @@ const membersCheck = defineCheck({
   id: 'etcd/members',
   description: 'every etcd member in the file belongs to the same etcd cluster',
   needs: ['etcd'],
-  userRepairs: hasExternalEtcd,
+  needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed, { otherMembers = [] }) => {
     const reachable = listReachableMembers(observed)
     if (reachable.length === 0) return checkUnknown('no etcd member responds')
@@ -200,7 +200,7 @@ const leaderCheck = defineCheck({
   id: 'etcd/one-leader',
   description: 'all etcd members agree on a leader',
   needs: ['etcd'],
-  userRepairs: hasExternalEtcd,
+  needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed) => {
     const reachable = listReachableMembers(observed)
     const leaderless = reachable.filter(
@@ -236,7 +236,7 @@ const votingCheck = defineCheck({
   id: 'etcd/voting',
   description: 'every etcd member votes; no learner remains',
   needs: ['etcd'],
-  userRepairs: hasExternalEtcd,
+  needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed) => {
     const addresses = etcdMachines(cluster).map((machine) => machine.address)
     // Learners that are not in the cluster file are left to `etcd/members`. Failing on them here
@@ -272,7 +272,7 @@ const alarmCheck = defineCheck({
   id: 'etcd/no-alarm',
   description: 'no etcd alarm is active',
   needs: ['etcd'],
-  userRepairs: hasExternalEtcd,
+  needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed) => {
     const getMemberName = (id: string): string =>
       observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
@@ -324,7 +324,7 @@ const hashCheck = defineCheck({
   after: ['etcd/members', 'etcd/one-leader'],
   // Each comparison reads all data.
   steady: true,
-  userRepairs: hasExternalEtcd,
+  needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed) => {
     if (observed.etcd.some(isTooLargeToHash)) return evaluateWithoutHashes(cluster, observed)
 
@@ -365,7 +365,7 @@ const quotaCheck = defineCheck({
   id: 'etcd/space',
   description: 'every etcd database is below 80 % of its quota',
   needs: ['etcd'],
-  userRepairs: () => true,
+  needsManualRepair: () => true,
   evaluate: (cluster, observed) => {
     const findings = inspectMembers(cluster, observed, (facts) => {
       if (facts.dbSizeBytes === undefined) {

@@ -55,7 +55,7 @@ const clocksCheck = defineCheck({
   description: `the clocks of the machines differ by less than ${maxSkewMs} ms`,
   needs: ['machines'],
   steady: true,
-  userRepairs: () => true,
+  needsManualRepair: () => true,
   evaluate: (cluster, observed) => {
     const findings = inspectMachines(cluster, observed, (facts) =>
       Number.isFinite(facts.clockSkewMs)
@@ -101,7 +101,7 @@ const diskCheck = defineCheck({
   description: `every machine has ${formatGiB(minFreeBytes)} or more free disk space`,
   needs: ['machines'],
   steady: true,
-  userRepairs: () => true,
+  needsManualRepair: () => true,
   evaluate: (cluster, observed) => {
     const findings = inspectMachines(cluster, observed, (facts) => {
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.

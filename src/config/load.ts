@@ -162,7 +162,7 @@ export const loadLocated = (
   loadResolvingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
 
 /**
- * `asHost` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
+ * `renderHostSetup` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
  */
 const loadText = (
   text: string,

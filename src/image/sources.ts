@@ -214,13 +214,13 @@ export const readImageSource = async (
 
 /**
  * Like `readImageSource`, for nodes of several platforms: returns an entry for each image and
- * available platform. Missing platforms go to `onLacking`; throws only if all are missing.
+ * available platform. Missing platforms go to `onMissing`; throws only if all are missing.
  */
 export const readImagesForPlatforms = async (
   source: string,
   directory: string,
   platforms: readonly string[],
-  { onLacking, ...options }: SourceOptions & { onLacking(error: ProblemError): void },
+  { onMissing, ...options }: SourceOptions & { onMissing(error: ProblemError): void },
 ): Promise<NamedImage[]> => {
   const allImages: NamedImage[] = []
   const platformErrors: ProblemError[] = []
@@ -249,6 +249,6 @@ export const readImagesForPlatforms = async (
 
   if (allImages.length === 0) throw platformErrors[0]
 
-  for (const error of platformErrors) onLacking(error)
+  for (const error of platformErrors) onMissing(error)
   return allImages
 }

@@ -1,6 +1,7 @@
 import type { NodeClient } from '../drain/access.js'
 import type { Node, Taint } from '../drain/cordon.js'
 import {
+  corednsName,
   getApplicationName,
   getControllerRef,
   isFinished,
@@ -15,7 +16,6 @@ import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
 import { mergeKubeletParts } from '../render/kubelet-parts.js'
 import { probeNamespace } from '../render/probe.js'
-import { corednsName } from './coredns/deployment.js'
 import { listDeclaredLabels } from './node-settings.js'
 
 interface PodContext {

@@ -5,7 +5,7 @@ import {
   estimateDowntime,
   yearMs,
 } from '../../src/advise/availability.js'
-import { randomOf } from '../drill/history/simulate.js'
+import { createMulberry32 } from '../drill/history/simulate.js'
 
 const [hour, day] = [3_600_000, 86_400_000]
 const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, rebootMs: 1 }
@@ -15,7 +15,7 @@ const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, r
  * failovers of a year.
  */
 const simulate = ({ controlPlanes, etcdMachines }: ControlPlaneTopology, years: number) => {
-  const random = randomOf(7)
+  const random = createMulberry32(7)
   const drawUptimeMs = () => -Math.log(1 - random()) * machines.failureIntervalMs
   const states = Array.from({ length: controlPlanes + etcdMachines }, () => ({
     up: true,

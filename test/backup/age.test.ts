@@ -9,25 +9,25 @@ import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
 import { compress } from '../../src/backup/compress.js'
 import { createDecrypter, createEncrypter } from '../../src/backup/keys.js'
-import { chunk, inPieces, through } from './age-streams.js'
+import { ageChunkBytes, pipeThroughCommand, streamInPieces } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 const encryptBuffer = async (plain) =>
-  buffer(encrypt(inPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
+  buffer(encrypt(streamInPieces(plain, 50_000), await (await createEncrypter({}, dir)).encrypter()))
 
 const decryptBuffer = async (file, size = 77) =>
-  buffer(decrypt(inPieces(file, size), await createDecrypter({}, dir)))
+  buffer(decrypt(streamInPieces(file, size), await createDecrypter({}, dir)))
 
 it('rejects a file with missing or extra chunks at its end', async () => {
-  const file = await encryptBuffer(randomBytes(2 * chunk))
+  const file = await encryptBuffer(randomBytes(2 * ageChunkBytes))
   for (const tamperedFile of [
-    file.subarray(0, -chunk - 16),
-    file.subarray(0, -2 * chunk - 32),
+    file.subarray(0, -ageChunkBytes - 16),
+    file.subarray(0, -2 * ageChunkBytes - 32),
     Buffer.concat([file, Buffer.alloc(16)]),
   ]) {
-    await expect(decryptBuffer(tamperedFile, chunk)).rejects.toThrow(
+    await expect(decryptBuffer(tamperedFile, ageChunkBytes)).rejects.toThrow(
       'ends too early or was changed',
     )
   }
@@ -46,14 +46,14 @@ it('text is compressed and random data is not, in one file that gzip and earlier
   ])
 
   const [file, plain] = [Buffer.concat(members), Buffer.concat(blocks)]
-  expect(through(file, 'gzip', '-d').equals(plain)).toBe(true)
+  expect(pipeThroughCommand(file, 'gzip', '-d').equals(plain)).toBe(true)
 
   // Earlier releases decrypt with the package, and decompress with one stream. A piece can end
   // exactly where a member ends.
   const compressedFile = Buffer.from(
     await (await createDecrypter({}, dir)).decrypt(await encryptBuffer(file)),
   )
-  for (const pieces of [inPieces(compressedFile, chunk), Readable.from(members)]) {
+  for (const pieces of [streamInPieces(compressedFile, ageChunkBytes), Readable.from(members)]) {
     expect((await buffer(pieces.pipe(createGunzip()))).equals(plain)).toBe(true)
   }
 })

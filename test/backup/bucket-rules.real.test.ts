@@ -14,9 +14,9 @@ import { runProcess } from '../../src/machine/process.js'
 import { guestFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
 import { demo } from '../demo.js'
-import { S3Server, s3Program } from './support/s3-server.js'
+import { findS3ServerBinary, S3Server } from './support/s3-server.js'
 
-const binary = s3Program()
+const binary = findS3ServerBinary()
 const content = randomBytes(11 * 1024 ** 2)
 const token = 'temporary/token+='
 
@@ -162,8 +162,9 @@ describe.skipIf(!binary)(
         AWS_ENDPOINT_URL: endpoint,
       }
 
-      for (const [name, value] of Object.entries({ ...baseEnv, ...overrides }))
+      for (const [name, value] of Object.entries({ ...baseEnv, ...overrides })) {
         vi.stubEnv(name, value)
+      }
     }
 
     const roundTripLocally = async (name, overrides) => {

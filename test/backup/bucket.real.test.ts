@@ -12,10 +12,10 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import { guestFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
 import { demo } from '../demo.js'
-import { endChild } from '../end-child.js'
-import { S3Server, s3Program } from './support/s3-server.js'
+import { killChildProcess } from '../kill-child.js'
+import { findS3ServerBinary, S3Server } from './support/s3-server.js'
 
-const binary = s3Program()
+const binary = findS3ServerBinary()
 const mebibyte = 1024 ** 2
 const content = randomBytes(20 * mebibyte + 7)
 
@@ -257,7 +257,7 @@ describe.skipIf(!binary)('a bucket on a real server', () => {
     await write({ ...settings, aws_secret_access_key: 'wrong' })
     expect(await run('names', 'prod-')).toMatch(/request signature we calculated does not match/)
 
-    await endChild(server.process)
+    await killChildProcess(server.process)
     expect(await run('names', 'prod-')).toMatch(/^https:\/\/127.0.0.1:\d+: \w+/)
   })
 })

@@ -34,7 +34,7 @@ const demo = { ...baseCluster, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
 const binDir = dirname(binary ?? '')
 
-const withWorkplace = localScratchRunner({
+const withScratchRunner = localScratchRunner({
   etcd: join(binDir, 'etcd'),
   etcdutl: join(binDir, 'etcdutl'),
 })
@@ -107,7 +107,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
       codeName: 'RESOURCE_EXHAUSTED',
     })
 
-    await shrinkSnapshot({ name: 'full', path, withWorkplace }, quota)
+    await shrinkSnapshot({ name: 'full', path, withScratchRunner }, quota)
     await restore(cluster)
     for (let n = 0; n < 20; n++) await cluster.client(0).put('new', randomBytes(50_000))
     expect(await listObjects()).toEqual(before)
@@ -119,11 +119,13 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
     // Whether the free pages are enough differs between runs, so the first quota is certainly too
     // small.
     expect(
-      await getErrorCode(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2)),
+      await getErrorCode(shrinkSnapshot({ name: 'full', path, withScratchRunner }, quota / 2)),
     ).toBe(problemCodes['snapshot-too-large'])
     expect(readdirSync(root)).toEqual(['full.db'])
 
-    const outcome = await getErrorCode(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota))
+    const outcome = await getErrorCode(
+      shrinkSnapshot({ name: 'full', path, withScratchRunner }, quota),
+    )
     if (outcome === problemCodes['snapshot-too-large']) return
 
     expect(outcome).toBe('no error')

@@ -136,8 +136,9 @@ beforeEach(() => {
   // The clock of the script stands still, unless a test sets it.
   writeFileSync(tempPath('uptime'), '0.00 0.00\n')
   for (const name of ['sa.key', 'sa.pub']) writeFileSync(tempPath('pki', name), key)
-  for (const name of ['applied.json', 'certificates.json'])
+  for (const name of ['applied.json', 'certificates.json']) {
     writeFileSync(tempPath('etc', name), '{}')
+  }
 
   // Encryption has its own tests with the real binary.
   writeFileSync(

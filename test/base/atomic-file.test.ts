@@ -11,7 +11,7 @@ import {
   removeAbandonedTempFiles,
   replaceFile,
 } from '../../src/base/atomic-file.js'
-import { endChild } from '../end-child.js'
+import { killChildProcess } from '../kill-child.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-atomic-'))
 const path = join(directory, 'state.json')
@@ -63,7 +63,7 @@ describe('a replaced file', () => {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     await once(child.stdout, 'data')
-    await endChild(child)
+    await killChildProcess(child)
 
     expect(readContent()).toBe('old')
 

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { report } from '../../bench/support/figures.js'
-import { chosenFrom, countFrom } from '../../bench/support/settings.js'
+import { readCountSetting, selectCases } from '../../bench/support/settings.js'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -50,10 +50,10 @@ it('a benchmark without figures fails', () => {
 
 it('settings with which nothing would be measured are refused', () => {
   vi.stubEnv('QUORATE_BENCH_ONLY', 'upgrade,rebot')
-  expect(() => chosenFrom(['upgrade', 'reboot'])).toThrow('"rebot"')
+  expect(() => selectCases(['upgrade', 'reboot'])).toThrow('"rebot"')
 
   for (const rounds of ['0', 'many', '']) {
     vi.stubEnv('QUORATE_BENCH_ROUNDS', rounds)
-    expect(() => countFrom('QUORATE_BENCH_ROUNDS', 3)).toThrow('at least 1')
+    expect(() => readCountSetting('QUORATE_BENCH_ROUNDS', 3)).toThrow('at least 1')
   }
 })

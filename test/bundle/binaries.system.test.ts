@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest'
 import { readGoVersion } from '../../src/bundle/go-build.js'
 import type { EventBody } from '../../src/model/event.js'
-import { newCacheForEachTest, programs, withoutRelease } from './programs-fixture.js'
+import {
+  newCacheForEachTest,
+  resolveAddonWithoutRelease,
+  resolveTinyBinaries,
+} from './binaries-fixture.js'
 
 newCacheForEachTest()
 
@@ -12,7 +16,7 @@ it.skipIf(!go)(
   { timeout: 120_000 },
   async () => {
     const events: EventBody[] = []
-    expect(await programs(events)).toMatchObject({
+    expect(await resolveTinyBinaries(events)).toMatchObject({
       source: 'modules',
       programs: { greet: expect.any(String) },
     })
@@ -29,6 +33,6 @@ it.skipIf(!go)(
 it.skipIf(!go)(
   'the binaries of an add-on without a release are compiled, although the source is the releases',
   async () => {
-    expect(await withoutRelease()).toEqual(['releases', expect.any(String)])
+    expect(await resolveAddonWithoutRelease()).toEqual(['releases', expect.any(String)])
   },
 )

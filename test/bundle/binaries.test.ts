@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest'
-import { newCacheForEachTest, programs, withoutRelease } from './programs-fixture.js'
+import {
+  newCacheForEachTest,
+  resolveAddonWithoutRelease,
+  resolveTinyBinaries,
+} from './binaries-fixture.js'
 
 newCacheForEachTest()
 
@@ -7,7 +11,7 @@ it('fails with the download error if there is no Go', async () => {
   process.env.PATH = '/nowhere'
   const reason = expect.stringContaining('no digest')
 
-  await expect(programs()).rejects.toMatchObject({
+  await expect(resolveTinyBinaries()).rejects.toMatchObject({
     problem: { code: 'Q2012', data: { reason, url: expect.stringContaining('greet') } },
   })
 })
@@ -15,7 +19,7 @@ it('fails with the download error if there is no Go', async () => {
 it('names the binaries of an add-on that has no release if there is no Go', async () => {
   process.env.PATH = '/nowhere'
 
-  await expect(withoutRelease()).rejects.toMatchObject({
+  await expect(resolveAddonWithoutRelease()).rejects.toMatchObject({
     problem: { code: 'Q2801', data: { names: 'hello' } },
   })
 })

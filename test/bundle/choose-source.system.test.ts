@@ -2,14 +2,14 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { getLocalArch } from '../../src/base/architecture.js'
 import { chooseSources } from '../../src/bundle/choose-source.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
-import { releaseServer, type Trouble } from './release-server.js'
+import { type RequestInterceptor, startReleaseServer } from './release-server.js'
 
 const pins: ReleasePin[] = [{ name: 'runc', url: 'https://dl.example/runc', programs: ['runc'] }]
 const { PATH } = process.env
-let server: Awaited<ReturnType<typeof releaseServer>>
+let server: Awaited<ReturnType<typeof startReleaseServer>>
 
-const serve = async (interceptor?: Trouble) => {
-  server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, interceptor)
+const serve = async (interceptor?: RequestInterceptor) => {
+  server = await startReleaseServer({ '/dl.example/runc': Buffer.from('x') }, interceptor)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
 }
 

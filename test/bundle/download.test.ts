@@ -5,23 +5,23 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { download } from '../../src/bundle/download.js'
 import { neverMs } from '../never.js'
-import { digestOf, releaseServer, type Trouble } from './release-server.js'
+import { hexDigest, type RequestInterceptor, startReleaseServer } from './release-server.js'
 
 const content = randomBytes(300_000)
 const fastRetry = { stallMs: neverMs, attempts: 3, pauseMs: 1 }
 
 let dir: string
-let server: Awaited<ReturnType<typeof releaseServer>>
+let server: Awaited<ReturnType<typeof startReleaseServer>>
 
-const serve = async (interceptor?: Trouble) => {
-  server = await releaseServer({ '/tool': content }, interceptor)
+const serve = async (interceptor?: RequestInterceptor) => {
+  server = await startReleaseServer({ '/tool': content }, interceptor)
 }
 
 const get = (overrides: object = {}) =>
   download({
     url: `${server.url}/tool`,
     name: 'tool',
-    digest: `sha256:${digestOf(content)}`,
+    digest: `sha256:${hexDigest(content)}`,
     to: join(dir, 'tool'),
     retry: fastRetry,
     ...overrides,
@@ -43,7 +43,7 @@ describe('download', () => {
 
     await get({ onBytes: (done: number, total: number) => progress.push([done, total]) })
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
     expect(progress[0]).toEqual([0, content.length])
     expect(progress.at(-1)).toEqual([content.length, content.length])
     expect(await readdir(dir)).toEqual(['tool'])
@@ -65,7 +65,7 @@ describe('download', () => {
 
     await get()
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
     expect(server.requests.map((request) => request.range)).toEqual([undefined, 'bytes=100000-'])
   })
 
@@ -75,7 +75,7 @@ describe('download', () => {
 
     await get()
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
     expect(server.requests.map((request) => request.range)).toEqual(['bytes=123456-'])
   })
 
@@ -85,7 +85,7 @@ describe('download', () => {
 
     await get()
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
   })
 
   it('uses a file that a killed run has finished', async () => {
@@ -103,7 +103,7 @@ describe('download', () => {
 
     await get()
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
     expect(server.requests.map((request) => request.range)).toEqual(['bytes=1000-', undefined])
   })
 
@@ -115,19 +115,19 @@ describe('download', () => {
     await writeFile(join(dir, 'tool.part'), content.subarray(0, 1000))
     await get()
 
-    expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
+    expect(hexDigest(await readFile(join(dir, 'tool')))).toBe(hexDigest(content))
     expect(server.requests).toHaveLength(1)
   })
 
   it('rejects other content with both digests, and removes it', async () => {
     await serve()
-    const wrongDigest = digestOf('something else')
+    const wrongDigest = hexDigest('something else')
     const failure = await get({ digest: `sha256:${wrongDigest}` }).catch((error: unknown) => error)
 
     expect(failure).toMatchObject({
       problem: {
         code: 'Q2006',
-        data: { found: `sha256:${digestOf(content)}`, expected: `sha256:${wrongDigest}` },
+        data: { found: `sha256:${hexDigest(content)}`, expected: `sha256:${wrongDigest}` },
       },
     })
     expect(await readdir(dir)).toEqual([])

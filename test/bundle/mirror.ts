@@ -5,10 +5,11 @@ import { pinsDir, type ReleasePin, readSelectedPins } from '../../src/bundle/pin
 import { parseReference } from '../../src/bundle/registry.js'
 import { fillBinaryName } from '../../src/bundle/release-url.js'
 import { runProcess } from '../../src/machine/process.js'
-import { tarOf } from '../image/images.js'
-import { digestOf } from './release-server.js'
+import { buildTarArchive } from '../image/images.js'
+import { hexDigest } from './release-server.js'
 
-export interface Mirrored extends Pick<Bundle, 'kubernetesVersion' | 'processor' | 'binaries'> {
+export interface MirroredBundle
+  extends Pick<Bundle, 'kubernetesVersion' | 'processor' | 'binaries'> {
   optional?: string[]
   /** By the name of a release: the lowest layer of the image that it is or contains. */
   bases?: Record<string, Buffer>
@@ -20,11 +21,14 @@ interface Options {
 
 /** An image archive in the format of `docker save`. */
 const buildDockerArchive = (layer: Buffer) =>
-  tarOf({ 'a/layer.tar': layer, 'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]) })
+  buildTarArchive({
+    'a/layer.tar': layer,
+    'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]),
+  })
 
 const packRelease = async (
   { name, unpack, programs, base }: ReleasePin,
-  { binaries, bases }: Mirrored,
+  { binaries, bases }: MirroredBundle,
   dir: string,
   { isCompressed }: Options,
 ) => {
@@ -47,16 +51,20 @@ const packRelease = async (
 
 /**
  * Packs the binaries of bundles, one for each architecture, in the formats of the official
- * releases. Returns the files for `releaseServer`, and a copy of the pins with their digests.
+ * releases. Returns the files for `startReleaseServer`, and a copy of the pins with their digests.
  * Writes only below `dir`.
  */
-export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, options: Options) => {
+export const buildReleaseMirror = async (
+  bundles: readonly MirroredBundle[],
+  dir: string,
+  options: Options,
+) => {
   const files: Record<string, Buffer> = {}
   const sums: string[] = []
 
   const add = (image: string, kind: string, bytes: Buffer) => {
     const { host, name } = parseReference(image)
-    const digest = `sha256:${digestOf(bytes)}`
+    const digest = `sha256:${hexDigest(bytes)}`
     files[`/${host}/v2/${name}/${kind}/${digest}`] = bytes
     return { digest, size: bytes.length }
   }
@@ -79,7 +87,7 @@ export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, option
         ])
       } else {
         files[pin.url.replace('https:/', '')] = content
-        sums.push(`${pin.url} sha256:${digestOf(content)}`)
+        sums.push(`${pin.url} sha256:${hexDigest(content)}`)
       }
     }
   }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { writeImage } from '../../src/bundle/oci-image.js'
-import { digestOf } from './release-server.js'
+import { hexDigest } from './release-server.js'
 
 let dir: string
 
@@ -46,7 +46,7 @@ const readVerifiedBlob = (
   { digest, size }: { digest: string; size: number },
 ): Buffer => {
   const content = readEntry(`blobs/sha256/${digest.replace('sha256:', '')}`)
-  expect(`sha256:${digestOf(content)}`).toBe(digest)
+  expect(`sha256:${hexDigest(content)}`).toBe(digest)
   expect(content.length).toBe(size)
   return content
 }
@@ -69,7 +69,7 @@ describe('writeImage', () => {
       os: 'linux',
       config: { Entrypoint: ['/usr/bin/tool'], User: '65535:65535' },
     })
-    expect(config.rootfs.diff_ids).toEqual([`sha256:${digestOf(layer)}`])
+    expect(config.rootfs.diff_ids).toEqual([`sha256:${hexDigest(layer)}`])
     expect(json('manifest.json')).toEqual([
       {
         Config: `blobs/${manifest.config.digest.replace(':', '/')}`,
@@ -96,6 +96,6 @@ describe('writeImage', () => {
   it('writes the same bytes for the same files', async () => {
     const [first, second] = [await buildImage('a.tar'), await buildImage('b.tar')]
     expect(second.digest).toBe(first.digest)
-    expect(digestOf(await readFile(second.archive))).toBe(digestOf(await readFile(first.archive)))
+    expect(hexDigest(await readFile(second.archive))).toBe(hexDigest(await readFile(first.archive)))
   })
 })

@@ -200,8 +200,9 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       /^registry.k8s.io\/kube-/.test(image.reference),
     )
     expect(kubernetesImages).toHaveLength(4)
-    for (const { reference } of kubernetesImages)
+    for (const { reference } of kubernetesImages) {
       expect(reference.endsWith(`:${version}`)).toBe(true)
+    }
   })
 })
 

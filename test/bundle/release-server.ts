@@ -2,28 +2,28 @@ import { createHash } from 'node:crypto'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-export const digestOf = (content: Buffer | string): string =>
+export const hexDigest = (content: Buffer | string): string =>
   createHash('sha256').update(content).digest('hex')
 
-export interface Asked {
+export interface ReleaseRequest {
   path: string
   range: string | undefined
   authorization: string | undefined
 }
 
 /** Returns true if it has handled the request. Otherwise, the server returns the file. */
-export type Trouble = (
+export type RequestInterceptor = (
   request: IncomingMessage,
   response: ServerResponse,
   file: Buffer | undefined,
 ) => boolean | Promise<boolean>
 
 /** A mirror of releases on loopback, with range requests (RFC 9110). */
-export const releaseServer = async (
+export const startReleaseServer = async (
   files: Record<string, Buffer>,
-  intercept: Trouble = () => false,
+  intercept: RequestInterceptor = () => false,
 ) => {
-  const requests: Asked[] = []
+  const requests: ReleaseRequest[] = []
   const server = createServer(async (request, response) => {
     const path = request.url ?? ''
     if (request.method !== 'HEAD') {

@@ -11,7 +11,7 @@ import { downloadReleases } from '../../src/bundle/from-releases.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 import type { EventBody } from '../../src/model/event.js'
-import { digestOf, releaseServer, type Trouble } from './release-server.js'
+import { hexDigest, type RequestInterceptor, startReleaseServer } from './release-server.js'
 
 const arch = getLocalArch()
 const fakeBinary = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat(200))
@@ -42,20 +42,23 @@ const top = gzipSync(tar({ agnhost: fakeBinary('agnhost') }))
 const json = (value: unknown) => Buffer.from(JSON.stringify(value))
 
 const manifest = json({
-  layers: [base, top].map((layer) => ({ digest: `sha256:${digestOf(layer)}`, size: layer.length })),
+  layers: [base, top].map((layer) => ({
+    digest: `sha256:${hexDigest(layer)}`,
+    size: layer.length,
+  })),
 })
 
 const index = json({
   manifests: [
     { digest: `sha256:${'0'.repeat(64)}`, platform: { os: 'linux', architecture: 'none' } },
-    { digest: `sha256:${digestOf(manifest)}`, platform: { os: 'linux', architecture: arch } },
+    { digest: `sha256:${hexDigest(manifest)}`, platform: { os: 'linux', architecture: arch } },
   ],
 })
 
 const filePin: ReleasePin = {
   name: 'runc',
   url: `https://dl.example/bin/runc.${arch}`,
-  digest: `sha256:${digestOf(fakeBinary('runc'))}`,
+  digest: `sha256:${hexDigest(fakeBinary('runc'))}`,
   programs: ['runc'],
 }
 
@@ -70,7 +73,7 @@ const archivePin: ReleasePin = {
 const imagePin: ReleasePin = {
   name: 'agnhost',
   image: 'registry.example/test/agnhost:1.0',
-  digest: `sha256:${digestOf(index)}`,
+  digest: `sha256:${hexDigest(index)}`,
   unpack: 'agnhost',
   programs: ['agnhost'],
 }
@@ -81,18 +84,18 @@ const image = '/mirror/registry.example/v2/test/agnhost'
 const files: Record<string, Buffer> = {
   [runc]: fakeBinary('runc'),
   [`/mirror/hub.example/etcd-${arch}.tar.gz`]: etcdArchive,
-  [`${image}/manifests/sha256:${digestOf(index)}`]: index,
-  [`${image}/manifests/sha256:${digestOf(manifest)}`]: manifest,
-  [`${image}/blobs/sha256:${digestOf(base)}`]: base,
-  [`${image}/blobs/sha256:${digestOf(top)}`]: top,
+  [`${image}/manifests/sha256:${hexDigest(index)}`]: index,
+  [`${image}/manifests/sha256:${hexDigest(manifest)}`]: manifest,
+  [`${image}/blobs/sha256:${hexDigest(base)}`]: base,
+  [`${image}/blobs/sha256:${hexDigest(top)}`]: top,
 }
 
 let root: string
-let server: Awaited<ReturnType<typeof releaseServer>>
+let server: Awaited<ReturnType<typeof startReleaseServer>>
 const events: EventBody[] = []
 
-const serve = async (overrides: Record<string, Buffer> = {}, interceptor?: Trouble) => {
-  server = await releaseServer({ ...files, ...overrides }, interceptor)
+const serve = async (overrides: Record<string, Buffer> = {}, interceptor?: RequestInterceptor) => {
+  server = await startReleaseServer({ ...files, ...overrides }, interceptor)
   vi.stubEnv('QUORATE_RELEASES_URL', `${server.url}/mirror/`)
 }
 
@@ -126,7 +129,7 @@ describe('binaries from releases', () => {
     expect(await readdir(join(root, 'downloads'))).toEqual([])
     // The last layer contains the binary, so the first one is not downloaded.
     expect(server.requests.map((request) => request.path)).not.toContain(
-      `${image}/blobs/sha256:${digestOf(base)}`,
+      `${image}/blobs/sha256:${hexDigest(base)}`,
     )
 
     const requestCount = server.requests.length
@@ -160,7 +163,7 @@ describe('binaries from releases', () => {
     )
 
     await serve({ '/mirror/dl.example/server.tar.gz': longArchive })
-    const digest = `sha256:${digestOf(longArchive)}`
+    const digest = `sha256:${hexDigest(longArchive)}`
     const unpack = 'kubernetes/server/bin/{program}'
 
     const { kubelet = '' } = await fetchAll({
@@ -180,8 +183,8 @@ describe('binaries from releases', () => {
       problem: {
         code: 'Q2006',
         data: {
-          expected: `sha256:${digestOf(fakeBinary('runc'))}`,
-          found: `sha256:${digestOf('something else')}`,
+          expected: `sha256:${hexDigest(fakeBinary('runc'))}`,
+          found: `sha256:${hexDigest('something else')}`,
         },
       },
     })
@@ -207,7 +210,7 @@ describe('binaries from releases', () => {
   })
 
   it('fail if a manifest does not match its digest', async () => {
-    await serve({ [`${image}/manifests/sha256:${digestOf(manifest)}`]: json({ layers: [] }) })
+    await serve({ [`${image}/manifests/sha256:${hexDigest(manifest)}`]: json({ layers: [] }) })
     await expect(fetchAll(imagePin)).rejects.toMatchObject({ problem: { code: 'Q2006' } })
   })
 

@@ -26,8 +26,9 @@ const buildArchive = (files: readonly { path: string; mode: number; body: Uint8A
 
 /** Splits the bytes into chunks of one size, like a network. */
 async function* splitIntoChunks(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
-  for (let offset = 0; offset < bytes.length; offset += size)
+  for (let offset = 0; offset < bytes.length; offset += size) {
     yield bytes.subarray(offset, offset + size)
+  }
 }
 
 const read = async (bytes: Buffer, size = bytes.length, skip = false): Promise<ArchiveEntry[]> => {

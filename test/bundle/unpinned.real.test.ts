@@ -18,7 +18,7 @@ import { listBundle } from '../../src/bundle/list.js'
 import { readPins } from '../../src/bundle/pins.js'
 import { findBundle, listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 import { ensureUnpinned } from '../../src/bundle/unpinned.js'
-import { releaseServer } from './release-server.js'
+import { startReleaseServer } from './release-server.js'
 
 const version = 'v1.37.99'
 const { unpinned } = await readPins(version)
@@ -71,7 +71,7 @@ const ensure = (request, cache = newCache()) =>
   ensureUnpinned(unpinned, { source: 'auto', ...request }, { cache, emit: () => {}, options: {} })
 
 const withMirror = async <T>(files: Record<string, Buffer>, work: () => Promise<T>): Promise<T> => {
-  const server = await releaseServer(files)
+  const server = await startReleaseServer(files)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
   return work().finally(server.close)
 }

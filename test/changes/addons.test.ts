@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { pauseImage } from '../../src/render/containerd.js'
 import { clusters, machine } from '../e2e/clusters.js'
+import { objects } from '../features/addons/support/addons.js'
 import { findHelm } from '../in-use/helm.js'
-import { objects } from '../steps/support/addons.js'
 
 const name = 't-addons'
 const lab = clusters(name)

@@ -14,11 +14,11 @@ import { findHelm } from '../in-use/helm.js'
 import { clusterInUse } from '../in-use/shop.js'
 import {
   addonRecords,
-  changesOutside,
-  isOfQuorate,
-  objectsOf,
+  isQuorateObject,
+  listUnexpectedChanges,
   ownRecords,
   type Snapshot,
+  snapshotObjects,
 } from '../in-use/snapshot.js'
 
 const name = 't-any-command'
@@ -185,7 +185,7 @@ const snapshotContainers = async (): Promise<Snapshot> => {
 
 const takeSnapshot = async (hosts: readonly string[]) => {
   const [objects, containers, ...machineFiles] = await Promise.all([
-    objectsOf(kubectl),
+    snapshotObjects(kubectl),
     snapshotContainers(),
     ...hosts.map(readFileDigests),
   ])
@@ -300,7 +300,7 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
   const after = await takeSnapshot(hosts)
   const mayApply = command.applies !== undefined && !isRefused
   const isPlanned = (object: string) =>
-    mayApply && plannedItems.includes(object) && (appliesAllFiles || isOfQuorate(object))
+    mayApply && plannedItems.includes(object) && (appliesAllFiles || isQuorateObject(object))
 
   const isRecord = (object: string) =>
     mayApply && (ownRecords.test(object) || (appliesAllFiles && addonRecords.test(object)))
@@ -322,7 +322,7 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
   for (const [category, isAllowed] of Object.entries(mayChange)) {
     check(
       `${category} outside of the scope`,
-      changesOutside(isAllowed, before[category], after[category]),
+      listUnexpectedChanges(isAllowed, before[category], after[category]),
     ).toEqual([])
   }
 

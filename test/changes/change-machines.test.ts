@@ -307,8 +307,9 @@ describe('machines of a cluster in service', () => {
     const { exit, err } = await run(['up', file, '-o', 'events'], {
       onEvent: (event) => {
         if (event.type === 'steps.planned') parts.push([])
-        if (event.type === 'step.started' && isComparable(event.step))
+        if (event.type === 'step.started' && isComparable(event.step)) {
           parts.at(-1)?.push(event.step)
+        }
       },
     })
 

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
 import { parseDocument } from 'yaml'
-import { exampleInLab, patience } from '../plugins/in-a-lab.js'
-import { pluginOf } from '../plugins/plugins.js'
+import { testExampleInLab, waitOptions } from '../plugins/in-a-lab.js'
+import { ensurePlugin } from '../plugins/plugins.js'
 
 const readKernelSettings = () =>
   ['unprivileged_bpf_disabled', 'timer_migration'].map((name) =>
@@ -12,7 +12,7 @@ const readKernelSettings = () =>
 const before = readKernelSettings()
 
 const { name, file, ok, down, write, kubectl, pods, queryHostname, expectWorking } =
-  await exampleInLab(await pluginOf('cilium'))
+  await testExampleInLab(await ensurePlugin('cilium'))
 
 const expectDenied = async (): Promise<void> => {
   const policy = {
@@ -26,7 +26,7 @@ const expectDenied = async (): Promise<void> => {
   await kubectl('create', '-f', write('deny', JSON.stringify(policy)))
   await vi.waitFor(
     async () => expect(await queryHostname(source, target.address, 8080)).toBeUndefined(),
-    patience,
+    waitOptions,
   )
   await kubectl('delete', 'networkpolicy', 'deny')
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { machine } from '../e2e/clusters.js'
-import { addFiles, auditPolicy, settings, write } from './settings/control-plane.setting.js'
-import { trialOf } from './settings/trial.js'
+import { addFiles, auditPolicy, settings, writeYamlFile } from './settings/control-plane.setting.js'
+import { createSettingsLab } from './settings/settings-lab.js'
 
 const name = 't-plane-files'
 
@@ -11,7 +11,7 @@ const machines = [
   machine('cp-2', 22, ['control-plane', 'etcd', 'balancer']),
 ]
 
-const lab = trialOf(name, [], { machines, etcd: { allowEvenMembers: true } })
+const lab = createSettingsLab(name, [], { machines, etcd: { allowEvenMembers: true } })
 const { file, ssh, change } = lab
 const waitOptions = { timeout: 180_000, interval: 1000 }
 
@@ -29,7 +29,9 @@ const encryption = (...names: string[]) => ({
       resources,
     }
 
-    addFiles(spec, 'apiServer', { 'encryption-provider-config': write(lab, 'keys.yaml', config) })
+    addFiles(spec, 'apiServer', {
+      'encryption-provider-config': writeYamlFile(lab, 'keys.yaml', config),
+    })
   },
 })
 
@@ -56,7 +58,7 @@ it('an unknown flag is refused with its position before the first machine exists
 })
 
 it('a patch that kubeadm cannot apply is refused too', async () => {
-  const patches = [write(lab, 'etcd+json.yaml', [{ op: 'remove', path: '/spec/absent' }])]
+  const patches = [writeYamlFile(lab, 'etcd+json.yaml', [{ op: 'remove', path: '/spec/absent' }])]
   expect(
     await getRefusal([{ addTo: (spec) => Object.assign(spec, { controlPlane: { patches } }) }]),
   ).toContain('Q4527')
@@ -78,7 +80,7 @@ it('the key of stored Secrets cannot be removed or replaced', async () => {
 it('a policy that the API server rejects is rolled back', async () => {
   const invalidPolicy = {
     addTo: () =>
-      write(lab, 'audit.yaml', {
+      writeYamlFile(lab, 'audit.yaml', {
         apiVersion: 'audit.k8s.io/v1',
         kind: 'Policy',
         rules: [{ level: 'None', omitStages: ['Never'] }],
@@ -109,8 +111,9 @@ it('a hidden or missing etcd disk stops a change', async () => {
 
 it('settings are removed while a key is added', async () => {
   await lab.apply([encryption('one', 'two'), ownDisk])
-  for (const setting of allSettings.filter((other) => other !== ownDisk))
+  for (const setting of allSettings.filter((other) => other !== ownDisk)) {
     await setting.expectOff(lab)
+  }
 })
 
 it('a member does not start with old data while its disk is missing', async () => {

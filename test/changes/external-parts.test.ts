@@ -5,7 +5,7 @@ import { defaults } from '../../src/config/defaults.js'
 import { labPaths } from '../../src/lab/paths.js'
 import type { Event } from '../../src/model/event.js'
 import { clusters, ids, machine } from '../e2e/clusters.js'
-import { startBalancer, userEtcd } from './strangers.js'
+import { createUserEtcd, startBalancer } from './external-services.js'
 
 const name = 't-external-parts'
 const { state, cwd, file, run, ok, ssh, upTwice, down } = clusters(name)
@@ -21,7 +21,7 @@ describe("the user's own etcd and load balancer", () => {
       emit: () => undefined,
     })
 
-    const etcd = await userEtcd(join(cwd, 'etcd'), bundle.binaries.etcd ?? '', addresses)
+    const etcd = await createUserEtcd(join(cwd, 'etcd'), bundle.binaries.etcd ?? '', addresses)
     const { caFile, certFile, keyFile } = etcd
     const endpoints = addresses.map((address) => `https://${address}:2379`)
 

@@ -1,11 +1,11 @@
 import { beforeAll, expect, it } from 'vitest'
 import { inOrder } from '../e2e/in-order.js'
-import { etcdVersionsOf, expectServing, file, upgradeTo } from '../foreign/life.js'
+import { expectServing, file, readRunningEtcdVersions, upgradeTo } from '../foreign/day-two.js'
 import { ownersCluster } from '../foreign/owner.js'
-import { ofPast, unpinned } from '../foreign/releases.js'
+import { getPastRelease, unpinned } from '../foreign/releases.js'
 
 /** The oldest cluster that quorate takes over, with a worker that was left out of two upgrades. */
-const owner = ownersCluster('pair', 't-from-1-31', ofPast('1.31.4'), {
+const owner = ownersCluster('pair', 't-from-1-31', getPastRelease('1.31.4'), {
   containerd: '1.7.32',
   workerKubelet: '1.29.4',
 })
@@ -29,11 +29,11 @@ it('names the next step of its upgrade, and warns that the pods under the old co
 })
 
 it.each(['1.32.3', '1.33.4'])('is upgraded to %s with the same etcd', async (version) => {
-  await upgradeTo(owner, ofPast(version))
-  expect(await etcdVersionsOf(owner)).toEqual(['3.5'])
+  await upgradeTo(owner, getPastRelease(version))
+  expect(await readRunningEtcdVersions(owner)).toEqual(['3.5'])
 })
 
 it('is upgraded to 1.34 with etcd 3.6', async () => {
   await upgradeTo(owner, unpinned)
-  expect(await etcdVersionsOf(owner)).toEqual(['3.6'])
+  expect(await readRunningEtcdVersions(owner)).toEqual(['3.6'])
 })

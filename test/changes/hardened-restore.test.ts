@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { getJournalPath, getStateDir } from '../../src/operate/state/state.js'
 import { machine } from '../e2e/clusters.js'
-import { previewed } from '../e2e/previewed.js'
-import { hardened, storedForms } from './settings/hardened.setting.js'
-import { trialOf } from './settings/trial.js'
+import { previewCommand } from '../e2e/previewed.js'
+import { hardened, listSecretPrefixes } from './settings/hardened.setting.js'
+import { createSettingsLab } from './settings/settings-lab.js'
 
 const name = 't-keys'
 
-const lab = trialOf(name, [hardened], {
+const lab = createSettingsLab(name, [hardened], {
   machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
 })
 
@@ -35,7 +35,7 @@ beforeAll(async () => {
 })
 
 it('replaces the key in the rounds that its dry run shows', async () => {
-  const expectAsPreviewed = await previewed(getJournalPath(name, 'lab', lab.state), lab.run, [
+  const expectAsPreviewed = await previewCommand(getJournalPath(name, 'lab', lab.state), lab.run, [
     'secrets',
     'rotate-key',
     file,
@@ -59,9 +59,9 @@ it('refuses a computer with outdated keys', async () => {
 it.each(['firstKey', 'plain'])(
   'restores the backup %s, and encrypts its Secrets with the current key',
   async (backupName) => {
-    const current = await storedForms(lab)
+    const current = await listSecretPrefixes(lab)
     await restore(backups[backupName])
-    expect(await storedForms(lab)).toEqual(current)
+    expect(await listSecretPrefixes(lab)).toEqual(current)
     await hardened.expectOn(lab)
   },
 )

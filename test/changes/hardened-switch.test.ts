@@ -5,8 +5,8 @@ import { parse } from 'yaml'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { machine, started } from '../e2e/clusters.js'
-import { hardened, storedForms } from './settings/hardened.setting.js'
-import { trialOf } from './settings/trial.js'
+import { hardened, listSecretPrefixes } from './settings/hardened.setting.js'
+import { createSettingsLab } from './settings/settings-lab.js'
 
 const name = 't-switch'
 
@@ -18,7 +18,7 @@ const base = {
   machines: [machine('lb-1', 11, ['balancer']), ...controlPlanes, machine('w-1', 31, ['worker'])],
 }
 
-const lab = trialOf(name, [hardened], base)
+const lab = createSettingsLab(name, [hardened], base)
 const { file, ok, change, killedAt } = lab
 
 /**
@@ -117,7 +117,7 @@ it('switches a running cluster without a failed request, also if the command is 
 })
 
 it('replaces the key without a failed request, also if the command is killed', async () => {
-  const before = await storedForms(lab)
+  const before = await listSecretPrefixes(lab)
   let key = ''
   const failures = await collectFailuresDuring(async () => {
     await killedAt(['secrets', 'rotate-key', file], started('control-plane/start/'))
@@ -126,10 +126,10 @@ it('replaces the key without a failed request, also if the command is killed', a
     key = JSON.parse(out).key
   })
 
-  expect(await storedForms(lab)).toEqual([`k8s:enc:secretbox:v1:${key}`])
+  expect(await listSecretPrefixes(lab)).toEqual([`k8s:enc:secretbox:v1:${key}`])
   expect(
     await lab.ssh('cp-2', 'grep -rhoE "quorate-[0-9a-f]{12}\\b" /etc/kubernetes | sort -u'),
   ).toBe(`${key}\n`)
-  expect(before).not.toEqual(await storedForms(lab))
+  expect(before).not.toEqual(await listSecretPrefixes(lab))
   expect(failures).toEqual([])
 })

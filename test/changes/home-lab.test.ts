@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest'
-import { takeoverAndLife, upgradeTo } from '../foreign/life.js'
+import { testTakeoverAndDayTwo, upgradeTo } from '../foreign/day-two.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
-import { pluginOf } from '../plugins/plugins.js'
+import { ensurePlugin } from '../plugins/plugins.js'
 
 /** Cilium without kube-proxy, and a virtual IP from static pods, which the user keeps managing. */
 const owner = ownersCluster('colocated', 't-home-lab', bundled, {
-  plugin: await pluginOf('cilium'),
+  plugin: await ensurePlugin('cilium'),
   entry: 'static pods',
   cgroupDriver: 'systemd',
 })
 
-takeoverAndLife(owner)
+testTakeoverAndDayTwo(owner)
 
 it('gets the containerd and the kubelet of quorate, and keeps its static pods', async () => {
   await upgradeTo(owner, bundled)

@@ -15,8 +15,8 @@ import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
 import { generateCa, issueLeaf } from '../../src/pki/issue.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, ids, machine } from '../e2e/clusters.js'
-import { expectProven } from '../e2e/proven.js'
-import { tracesOf } from '../e2e/traces.js'
+import { findLabLeftovers } from '../e2e/traces.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 import { startWriter } from '../e2e/writer.js'
 
 const [hostName, guestName] = ['t-host', 't-guest'] as const
@@ -186,7 +186,7 @@ describe('a control plane in another cluster', () => {
     ])
 
     await run(['down', guest])
-    expect(tracesOf(guestName, state)).toEqual([])
+    expect(findLabLeftovers(guestName, state)).toEqual([])
   })
 
   it('starts in its host cluster, and has nothing to do the second time', async () => {
@@ -382,7 +382,7 @@ describe('a control plane in another cluster', () => {
     expect([0, 4], result.err).toContain(result.exit)
 
     const report = JSON.parse(result.out) as DrillReport
-    expectProven(report, faults)
+    expectFaultsVerified(report, faults)
 
     const faultReports = report.faults.filter((fault) => faults.includes(fault.id))
     for (const fault of faultReports) {
@@ -456,6 +456,6 @@ describe('a control plane in another cluster', () => {
 
     await settled(host)
     await ok(['down', host])
-    for (const name of [guestName, hostName]) expect(tracesOf(name, state)).toEqual([])
+    for (const name of [guestName, hostName]) expect(findLabLeftovers(name, state)).toEqual([])
   })
 })

@@ -4,8 +4,8 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
 import { getJournalPath } from '../../src/operate/state/state.js'
 import { started, whenNewCaSigns } from '../e2e/clusters.js'
-import { accessOf, startKeptWriters, writerNames } from '../e2e/kept-writers.js'
-import { journalEvents, previewed } from '../e2e/previewed.js'
+import { readKubeconfigAccess, startKeptWriters, writerNames } from '../e2e/kept-writers.js'
+import { journalEvents, previewCommand } from '../e2e/previewed.js'
 import { clusterInUse } from '../in-use/shop.js'
 
 // The stage old-bundle has built the earlier version.
@@ -102,10 +102,10 @@ const withSteps = (events) => (report) => {
  * clients have started.
  */
 const expectUnnoticed = async (args, before) => {
-  const expectAsPreviewed = await previewed(journal, run, args)
+  const expectAsPreviewed = await previewCommand(journal, run, args)
   const visitor = await startVisitor()
   const writers = startKeptWriters(
-    accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token),
+    readKubeconfigAccess(join(state, 'labs', name, 'cluster', 'kubeconfig'), token),
   )
 
   await before()

@@ -1,16 +1,16 @@
 import { beforeAll, expect, it } from 'vitest'
 import { inOrder } from '../e2e/in-order.js'
-import { expectProven } from '../e2e/proven.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 import { waitForPods } from '../foreign/build.js'
 import { buildLikeKubespray } from '../foreign/like-kubespray.js'
 import { ownersCluster } from '../foreign/owner.js'
-import { ofPast } from '../foreign/releases.js'
+import { getPastRelease } from '../foreign/releases.js'
 
 /**
  * A cluster that quorate only observes, with a Kubernetes version that it has no binaries for. Each
  * test needs the one before.
  */
-const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), {
+const owner = ownersCluster('colocated', 't-kubespray', getPastRelease('1.29.4'), {
   containerd: '1.7.32',
   layout: 'kubespray',
 })
@@ -70,7 +70,7 @@ it('is drilled, and keeps its files', async () => {
   ])
 
   expect([0, 4], err).toContain(exit)
-  expectProven(JSON.parse(out), faults, 'probe-path-cut')
+  expectFaultsVerified(JSON.parse(out), faults, 'probe-path-cut')
 
   await waitForPods(owner)
   expect(await hashHostFiles()).toEqual(files)

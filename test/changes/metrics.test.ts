@@ -7,7 +7,7 @@ import { grafanaDashboard } from '../../src/features/metrics/monitoring/grafana.
 import { openLab } from '../../src/lab/lab.js'
 import { labPaths } from '../../src/lab/paths.js'
 import { clusters, machine } from '../e2e/clusters.js'
-import { startMonitoring } from '../features/metrics/monitoring/programs.js'
+import { startMonitoring } from '../features/metrics/monitoring/stack.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)

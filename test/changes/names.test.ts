@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
 import { clusters, machine } from '../e2e/clusters.js'
 import { settings } from './settings/names.setting.js'
-import { trialOf } from './settings/trial.js'
+import { createSettingsLab } from './settings/settings-lab.js'
 
 const controlPlanes = [1, 2, 3].map((n) =>
   machine(`cp-${n}.corp.example`, 20 + n, ['control-plane', 'etcd']),
 )
 
 describe('a cluster with dots in the names of its machines', () => {
-  const lab = trialOf('t-names', settings, {
+  const lab = createSettingsLab('t-names', settings, {
     machines: [
       machine('lb-1.corp.example', 11, ['balancer']),
       ...controlPlanes,

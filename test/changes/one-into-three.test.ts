@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { parseDocument } from 'yaml'
 import { inOrder } from '../e2e/in-order.js'
+import { readRunningEtcdVersions, testDayTwo, upgradeTo } from '../foreign/day-two.js'
 import { watchHolders } from '../foreign/holders.js'
 import { virtualIp } from '../foreign/hosts.js'
-import { etcdVersionsOf, lifeGoesOn, upgradeTo } from '../foreign/life.js'
-import { ownersCluster, patience } from '../foreign/owner.js'
+import { ownersCluster, waitOptions } from '../foreign/owner.js'
 import { withDefaultEtcd } from '../foreign/releases.js'
 
 /**
@@ -64,19 +64,19 @@ it('no longer needs the first one', async () => {
   await cluster.lab.powerOff('cp-1')
   // A new pod needs etcd, the controller manager, the scheduler and the worker's kubelet. Its
   // Service needs kube-proxy and CoreDNS.
-  await vi.waitFor(() => kubectl('scale', 'deployment/web', '--replicas', '3'), patience)
+  await vi.waitFor(() => kubectl('scale', 'deployment/web', '--replicas', '3'), waitOptions)
   await vi.waitFor(
     async () =>
       expect(await kubectl('get', 'deployment/web', '-o', 'jsonpath={.status.readyReplicas}')).toBe(
         '3',
       ),
-    patience,
+    waitOptions,
   )
 
   await vi.waitFor(
     () =>
       kubectl('expose', 'deployment/web', '--name', 'new', '--port', '80', '--target-port', '8080'),
-    patience,
+    waitOptions,
   )
 
   await vi.waitFor(
@@ -84,7 +84,7 @@ it('no longer needs the first one', async () => {
       expect(
         await kubectl('exec', 'till', '--', 'curl', '-sS', '-m', '5', 'http://new/hostname'),
       ).toMatch(/^web-/),
-    patience,
+    waitOptions,
   )
 
   expect(await cluster.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(
@@ -92,12 +92,12 @@ it('no longer needs the first one', async () => {
   )
 
   await kubectl('scale', 'deployment/web', '--replicas', '2')
-  await cluster.withRestarts(vi.waitFor(() => ok('check', file), patience))
+  await cluster.withRestarts(vi.waitFor(() => ok('check', file), waitOptions))
 })
 
-lifeGoesOn(cluster)
+testDayTwo(cluster)
 
 it('gets the containerd and the kubelet of quorate, and keeps etcd 3.7', async () => {
   await upgradeTo(cluster, withDefaultEtcd)
-  expect(await etcdVersionsOf(cluster)).toEqual(['3.7'])
+  expect(await readRunningEtcdVersions(cluster)).toEqual(['3.7'])
 })

@@ -8,7 +8,7 @@ import { type Lab, openLab } from '../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { UpdateResult } from '../../src/operate/commands/update/update.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
-import { type Ended, quorate } from '../e2e/quorate.js'
+import { type CommandExit, quorate } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
 
 /**
@@ -44,7 +44,7 @@ const printCorosyncState = `find /etc/corosync -type f -exec sha256sum {} +; sys
 const runOn = async (host: string, script: string): Promise<string> =>
   (await lab.fleet.machine(host).sh(`${script}\ntrue`, { timeoutMs: 300_000 })).stdout
 
-const run = (args: readonly string[]): Promise<Ended> =>
+const run = (args: readonly string[]): Promise<CommandExit> =>
   quorate(args, {
     state: join(cwd, 'state'),
     cwd,
@@ -52,7 +52,7 @@ const run = (args: readonly string[]): Promise<Ended> =>
     limitMs: 600_000,
   }).ended
 
-const ok = async (args: readonly string[]): Promise<Ended> => {
+const ok = async (args: readonly string[]): Promise<CommandExit> => {
   const result = await run(args)
   expect(result.exit, `${args.join(' ')}\n${result.out}${result.err}`).toBe(0)
   return result

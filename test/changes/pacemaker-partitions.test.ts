@@ -2,7 +2,7 @@ import { beforeAll, expect, it } from 'vitest'
 import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
 import { clusters } from '../e2e/clusters.js'
-import { expectProven } from '../e2e/proven.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 
 const name = 't-partitions'
 const { write, run, ok, ssh } = clusters(name)
@@ -72,7 +72,7 @@ it('drills the partitions of three balancers, and the cluster recovers from each
   expect(result.exit, result.err).toBe(4)
 
   report = JSON.parse((await run(['judge', out, '-o', 'json'])).out) as DrillReport
-  expectProven(report, faults)
+  expectFaultsVerified(report, faults)
 })
 
 it.each(partitions)('shows that the address never has two holders in %s', (id) => {

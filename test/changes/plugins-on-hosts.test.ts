@@ -7,7 +7,7 @@ import { clusters, machine } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
 import { labImage, labState, machinesOnly } from '../e2e/support.js'
 import { findHelm } from '../in-use/helm.js'
-import { pluginOf } from '../plugins/plugins.js'
+import { ensurePlugin } from '../plugins/plugins.js'
 
 /**
  * One plugin after the other on the same bare hosts, which have a firewall. Each node can hold the
@@ -70,7 +70,7 @@ afterAll(async () => {
   await clean()
 })
 
-describe.each([await pluginOf('cilium'), await pluginOf('flannel')])(
+describe.each([await ensurePlugin('cilium'), await ensurePlugin('flannel')])(
   '$name',
   ({ name, spec, images }) => {
     const file = operator.file(name, { ...spec, ssh, machines })

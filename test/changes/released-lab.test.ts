@@ -7,8 +7,8 @@ import { renderInitialClusterFile } from '../../src/config/init.js'
 import { getJournalPath } from '../../src/operate/state/state.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { startWriter } from '../e2e/writer.js'
-import { makeImage } from '../image/images.js'
-import { eventsIn } from '../releases/fixtures.js'
+import { createTestImage } from '../image/images.js'
+import { readRecordedEvents } from '../releases/fixtures.js'
 
 const repository = join(import.meta.dirname, '../..')
 const name = 't-released'
@@ -115,7 +115,7 @@ it.skipIf(!hasCommit('feb05c69'))(
       file,
       '--name',
       'example.com/app:1',
-      makeImage(lab.cwd).archive,
+      createTestImage(lab.cwd).archive,
     )
 
     await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
@@ -143,7 +143,7 @@ it.skipIf(!hasCommit('feb05c69'))(
     )
     expect(await hashKeys()).toBe(before)
 
-    const events = eventsIn(getJournalPath(name, 'lab', lab.state))
+    const events = readRecordedEvents(getJournalPath(name, 'lab', lab.state))
     const upRuns = events
       .filter(({ verb, type }) => type === 'run.started' && verb === 'up')
       .map(({ run }) => run)

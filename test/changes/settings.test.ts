@@ -2,11 +2,11 @@ import { join } from 'node:path'
 import { beforeAll, describe, it } from 'vitest'
 import { machine } from '../e2e/clusters.js'
 import { settings } from './settings/all.js'
-import { smallMachines, trialOf } from './settings/trial.js'
+import { createSettingsLab, smallMachines } from './settings/settings-lab.js'
 
 const name = 't-settings'
 
-const lab = trialOf(name, settings, {
+const lab = createSettingsLab(name, settings, {
   kubernetesVersion: 'v1.36.3',
   machines: smallMachines,
   etcd: { allowEvenMembers: true },

@@ -6,7 +6,7 @@ import type { DrillReport, FaultReport } from '../../src/drill/report/drill-repo
 import { started } from '../e2e/clusters.js'
 import { goOnWithKubeadm } from '../foreign/go-on-with-kubeadm.js'
 import { watchHolders } from '../foreign/holders.js'
-import { ownersCluster, patience } from '../foreign/owner.js'
+import { ownersCluster, waitOptions } from '../foreign/owner.js'
 
 /**
  * The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs
@@ -100,9 +100,9 @@ it('a drill measures it, and leaves nothing behind', async () => {
 
   await vi.waitFor(
     async () => expect(await owner.kubectl('get namespaces -o name')).not.toContain('quorate'),
-    patience,
+    waitOptions,
   )
-  await vi.waitFor(expectUndisturbed, patience)
+  await vi.waitFor(expectUndisturbed, waitOptions)
 
   expect(await hashHostFiles()).toEqual(files)
 })
@@ -148,10 +148,10 @@ it('a second drill shows an outage at least five times shorter', async () => {
   const { outageMs } = await drill(file)
   console.log(`outage of ${fault}: ${firstOutageMs} ms before, ${outageMs} ms after`)
   expect(5 * outageMs).toBeLessThanOrEqual(firstOutageMs)
-  await vi.waitFor(expectUndisturbed, patience)
+  await vi.waitFor(expectUndisturbed, waitOptions)
 })
 
 it('the user can continue with plain kubeadm', async () => {
   await goOnWithKubeadm(owner.sh)
-  await vi.waitFor(expectUndisturbed, patience)
+  await vi.waitFor(expectUndisturbed, waitOptions)
 })

@@ -3,14 +3,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { getStateDir } from '../../src/operate/state/state.js'
-import { kubernetesOfConda } from '../conda.js'
+import { ensureCondaKubernetes } from '../conda.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
 // To try other versions, name at least two directories with their binaries, the oldest first,
 // separated by colons. Neighbours differ by at most one minor version.
 const directories = process.env.QUORATE_TEST_KUBERNETES?.split(':') ?? [
-  await kubernetesOfConda('1.34.0'),
-  await kubernetesOfConda('1.34.3'),
+  await ensureCondaKubernetes('1.34.0'),
+  await ensureCondaKubernetes('1.34.3'),
 ]
 
 const versions = directories.map((directory) =>

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { waitForPods } from '../foreign/build.js'
-import { ownersCluster, patience } from '../foreign/owner.js'
+import { ownersCluster, waitOptions } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
 
 /** A kubeadm cluster with what years of use leave behind. Each test needs the one before. */
@@ -50,7 +50,7 @@ beforeAll(async () => {
     sed 's#--listen-metrics-urls=.*#&,http://10.99.0.21:2381#' manifests/etcd.yaml > etcd.new; mv etcd.new manifests/etcd.yaml`,
   )
 
-  await vi.waitFor(fetchEtcdMetrics, patience)
+  await vi.waitFor(fetchEtcdMetrics, waitOptions)
   // The controllers exit when their only etcd member restarts.
   const sinceMs = Date.now()
   for (const name of ['kube-scheduler', 'kube-controller-manager']) {
@@ -59,11 +59,14 @@ beforeAll(async () => {
         await cluster.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`),
       )
 
-    await vi.waitFor(async () => expect(await readRenewTime()).toBeGreaterThan(sinceMs), patience)
+    await vi.waitFor(
+      async () => expect(await readRenewTime()).toBeGreaterThan(sinceMs),
+      waitOptions,
+    )
   }
 
   await waitForPods(cluster)
-  await vi.waitFor(async () => expect(await readEventBursts()).toEqual([120, 120]), patience)
+  await vi.waitFor(async () => expect(await readEventBursts()).toEqual([120, 120]), waitOptions)
   before = await hashUserFiles()
 })
 
@@ -93,7 +96,7 @@ it("is taken over with the user's files and metrics, and then the flags in the c
 it('renews its certificates', async () => {
   await ok('certs', 'renew', file)
   expect(await hashUserFiles()).toBe(before)
-  await vi.waitFor(expectUndisturbed, patience)
+  await vi.waitFor(expectUndisturbed, waitOptions)
 })
 
 it('goes back to the backup from before the takeover, which has a manual edit', async () => {

@@ -6,27 +6,27 @@ import type { Cluster } from '../../src/model/cluster.js'
 import { codes, getProblemTexts } from '../../src/model/codes.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { apiEndpoints } from '../../src/render/endpoint.js'
+import { checkFailureCases } from './support/failure-cases.js'
 import {
   balancedGuest,
   healthyObserved as buildHealthyObserved,
-  backedUp as demo,
+  clusterWithDnsName,
+  clusterWithPacemaker,
+  clusterWithSecondEndpoint,
+  clusterWithBackups as demo,
   guest,
   healthyLive,
-  moving,
-  named,
-  voting,
 } from './support/healthy.js'
-import { spoilt } from './support/spoilt.js'
 
 const healthyObserved = (cluster: Cluster = demo) => buildHealthyObserved(cluster)
 const inCloud: Cluster = { ...demo, cloudProvider: 'external' }
 
 /** Checks about a hosted control plane need a hosted cluster. */
 const getClusterForCheck = (id: string): Cluster => {
-  if (id === 'virtual-ip/other-addresses') return moving
-  if (/^virtual-ip\/(quorum|members|unrestricted|encrypted)$/.test(id)) return voting
+  if (id === 'virtual-ip/other-addresses') return clusterWithSecondEndpoint
+  if (/^virtual-ip\/(quorum|members|unrestricted|encrypted)$/.test(id)) return clusterWithPacemaker
   if (id === 'nodes/cloud') return inCloud
-  if (id === 'endpoint/name') return named
+  if (id === 'endpoint/name') return clusterWithDnsName
 
   return id === 'hosted/address' ? balancedGuest : id.startsWith('hosted/') ? guest : demo
 }
@@ -52,9 +52,9 @@ describe('a healthy cluster', () => {
       demo,
       { ...demo, addons: {} },
       inCloud,
-      moving,
-      named,
-      voting,
+      clusterWithSecondEndpoint,
+      clusterWithDnsName,
+      clusterWithPacemaker,
       { ...demo, balancer: 'external' as const },
       balancedGuest,
     ]
@@ -68,7 +68,7 @@ describe('a healthy cluster', () => {
 
 describe('a cluster with a failure', () => {
   it.each(
-    spoilt.map(
+    checkFailureCases.map(
       (failure) =>
         [`${failure.checkId} is ${failure.verdict} when ${failure.when}`, failure] as const,
     ),
@@ -93,14 +93,16 @@ describe('a cluster with a failure', () => {
   it('has a test case with False and one with Unknown for every check', () => {
     for (const verdict of ['False', 'Unknown'] as const) {
       const covered = new Set(
-        spoilt.filter((failure) => failure.verdict === verdict).map((failure) => failure.checkId),
+        checkFailureCases
+          .filter((failure) => failure.verdict === verdict)
+          .map((failure) => failure.checkId),
       )
       expect(checks.map((check) => check.id).filter((id) => !covered.has(id))).toEqual([])
     }
   })
 
   it('uses every code of this area, and no others', () => {
-    const used = new Set(spoilt.map((failure) => failure.code))
+    const used = new Set(checkFailureCases.map((failure) => failure.code))
     expect(
       Object.keys(codes)
         .filter((code) => code.startsWith('Q5'))
@@ -263,36 +265,35 @@ describe('a check without observations', () => {
     }
   }
 
-  it.each(spoilt.map((failure) => [`${failure.checkId}: ${failure.when}`, failure] as const))(
-    'missing facts never make it True: %s',
-    (_, { checkId, inject }) => {
-      const cluster = getClusterForCheck(checkId)
-      const world = { observed: healthyObserved(cluster), live: healthyLive(cluster) }
-      inject(world.observed, world.live)
+  it.each(
+    checkFailureCases.map((failure) => [`${failure.checkId}: ${failure.when}`, failure] as const),
+  )('missing facts never make it True: %s', (_, { checkId, inject }) => {
+    const cluster = getClusterForCheck(checkId)
+    const world = { observed: healthyObserved(cluster), live: healthyLive(cluster) }
+    inject(world.observed, world.live)
 
-      const paths = listRemovablePaths(world).filter(
-        (path) => path.length > 1 && !marksUnobserved(path),
-      )
+    const paths = listRemovablePaths(world).filter(
+      (path) => path.length > 1 && !marksUnobserved(path),
+    )
 
-      const isTrueWithout = (missing: (string | number)[][]): boolean => {
-        const undoSteps = missing.map((path) => remove(world, path)).reverse()
-        const { verdict } = getCheck(checkId).evaluate(cluster, world.observed, world.live)
-        for (const undo of undoSteps) undo()
-        return verdict === 'True'
-      }
+    const isTrueWithout = (missing: (string | number)[][]): boolean => {
+      const undoSteps = missing.map((path) => remove(world, path)).reverse()
+      const { verdict } = getCheck(checkId).evaluate(cluster, world.observed, world.live)
+      for (const undo of undoSteps) undo()
+      return verdict === 'True'
+    }
 
-      fc.assert(
-        fc.property(
-          fc.uniqueArray(fc.nat({ max: paths.length - 1 }), { maxLength: 12 }),
-          (indexes) => !isTrueWithout(indexes.map((index) => paths[index] ?? [])),
-        ),
-        { numRuns: 50 },
-      )
+    fc.assert(
+      fc.property(
+        fc.uniqueArray(fc.nat({ max: paths.length - 1 }), { maxLength: 12 }),
+        (indexes) => !isTrueWithout(indexes.map((index) => paths[index] ?? [])),
+      ),
+      { numRuns: 50 },
+    )
 
-      // Each path also on its own, because the random selection may miss it.
-      expect(paths.filter((path) => isTrueWithout([path]))).toEqual([])
-    },
-  )
+    // Each path also on its own, because the random selection may miss it.
+    expect(paths.filter((path) => isTrueWithout([path]))).toEqual([])
+  })
 })
 
 describe('other cluster topologies', () => {

@@ -5,12 +5,12 @@ import { type WaitOptions, waitForChecks } from '../../src/check/wait.js'
 import type { CheckResult } from '../../src/model/check.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
-import { World } from './support/world.js'
+import { SimulatedCluster } from './support/simulated-cluster.js'
 
-let world: World
+let world: SimulatedCluster
 
 beforeEach(async () => {
-  world = await World.start(demo)
+  world = await SimulatedCluster.start(demo)
 })
 
 afterEach(() => world.stop())

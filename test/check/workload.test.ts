@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { workloadChecks } from '../../src/check/workload.js'
 import { toNodeFacts } from '../../src/observe/objects.js'
 import { isProbePod } from '../../src/observe/probes.js'
-import { backedUp as cluster, healthyLive, healthyObserved } from './support/healthy.js'
+import { clusterWithBackups as cluster, healthyLive, healthyObserved } from './support/healthy.js'
 
 /** The verdicts if these workers have a taint and no probe pod. */
 const getVerdicts = (workers, key, effect) => {

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { newStateForEachTest } from '../operate/state-root.js'
 import '../compile.js'
-import { main, prepare } from './unreachable-cluster.js'
+import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
 
 newStateForEachTest()
 
@@ -12,7 +12,7 @@ it('a closed pipe neither causes nor hides an error, but a full disk is an error
   const run = (commandLine: string): number | null =>
     spawnSync(
       'bash',
-      ['-o', 'pipefail', '-c', `"$0" "$1" ${commandLine}`, process.execPath, main],
+      ['-o', 'pipefail', '-c', `"$0" "$1" ${commandLine}`, process.execPath, cliMainPath],
       {
         stdio: 'ignore',
       },
@@ -26,12 +26,12 @@ it('a closed pipe neither causes nor hides an error, but a full disk is an error
 it.skipIf(!existsSync('/usr/bin/script'))(
   'Ctrl-C and Ctrl-D cancel the prompt for the cluster name',
   async () => {
-    const { file, env } = prepare()
+    const { file, env } = prepareUnreachableCluster()
     for (const [key, status] of [
       ['\x03', 130],
       ['\x04', 2],
     ] as const) {
-      const command = `'${process.execPath}' '${main}' leave '${file}'`
+      const command = `'${process.execPath}' '${cliMainPath}' leave '${file}'`
       const child = spawn('script', ['-qec', command, '/dev/null'], {
         stdio: ['pipe', 'pipe', 'ignore'],
         env: { ...env, TERM: 'xterm' },

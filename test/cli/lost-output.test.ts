@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { newStateForEachTest, root } from '../operate/state-root.js'
 import '../compile.js'
-import { main, prepare } from './unreachable-cluster.js'
+import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
 
 newStateForEachTest()
 
 it('a change whose output is lost stops at a safe point, with its last event in the journal', async () => {
-  const { file, env } = prepare()
-  const child = spawn(process.execPath, [main, 'leave', file, '--yes', 'prod'], {
+  const { file, env } = prepareUnreachableCluster()
+  const child = spawn(process.execPath, [cliMainPath, 'leave', file, '--yes', 'prod'], {
     stdio: ['ignore', 'ignore', 'pipe'],
     env,
   })

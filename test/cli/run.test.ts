@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { commands } from '../../src/cli/table.js'
 import { ProblemError, problem, problemError } from '../../src/model/problem.js'
-import { brokenCheck, sampleChecks, sampleResult } from './sample.js'
+import { sampleChecks, sampleFailedCheck, sampleResult } from './sample.js'
 import { cli, recorder } from './terminal.js'
 
 const directories: string[] = []
@@ -63,14 +63,14 @@ describe('exit status', () => {
     expect((await cli(['up'])).status).toBe(0)
 
     const failedRun = await cli(['up'], {
-      operations: { up: async () => ({ ...sampleResult, checks: [brokenCheck] }) },
+      operations: { up: async () => ({ ...sampleResult, checks: [sampleFailedCheck] }) },
     })
     expect(failedRun.status).toBe(4)
     expect(failedRun.out).toContain('lb-1 and lb-2 both carry 10.99.0.10')
   })
 
   it('of check is 4 if a check could not be evaluated', async () => {
-    const unknownCheck = { ...brokenCheck, verdict: 'Unknown' as const }
+    const unknownCheck = { ...sampleFailedCheck, verdict: 'Unknown' as const }
     expect(
       (await cli(['check'], { operations: { check: async () => [...sampleChecks, unknownCheck] } }))
         .status,

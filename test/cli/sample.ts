@@ -98,7 +98,7 @@ export const sampleChecks: CheckResult[] = [
   { id: 'node/ready', claim: 'every node is Ready', verdict: 'True', evidence: '5 of 5' },
 ]
 
-export const brokenCheck: CheckResult = {
+export const sampleFailedCheck: CheckResult = {
   id: 'vip/one-holder',
   claim: 'the virtual IP is on exactly one machine',
   verdict: 'False',

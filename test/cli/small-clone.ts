@@ -35,7 +35,7 @@ const createClone = (): string => {
     join(clonePath, 'tsconfig.json'),
     JSON.stringify({ compilerOptions: options, include: ['src'] }),
   )
-  writeFileSync(join(clonePath, 'src/cli/main.ts'), mainSaying('one'))
+  writeFileSync(join(clonePath, 'src/cli/main.ts'), renderMainSource('one'))
 
   const npm = `#!/bin/sh
 echo "$*" >>npm-calls
@@ -48,10 +48,10 @@ mkdir -p node_modules/.bin && ln -sf "${root}/node_modules/typescript/bin/tsc" n
 }
 
 /** Installed and compiled once, by this run. Later tests use copies. */
-export let prepared = ''
-export let fresh: SpawnSyncReturns<string>
+export let preparedClone = ''
+export let firstRun: SpawnSyncReturns<string>
 
-export const mainSaying = (word: string): string =>
+export const renderMainSource = (word: string): string =>
   `declare const process: { argv: string[]; exitCode: number }\ndeclare const console: { log(...words: unknown[]): void }\nconsole.log('${word}', process.argv.slice(2).join('|'))\nif (process.argv[2] === 'fail') process.exitCode = 4\n`
 
 export const env = (clonePath = clone) => ({
@@ -61,10 +61,10 @@ export const env = (clonePath = clone) => ({
 
 export const newCloneForEachTest = (): void => {
   beforeAll(() => {
-    prepared = createClone()
-    fresh = spawnSync(join(prepared, 'quorate'), ['fail', 'a b', '--c'], {
+    preparedClone = createClone()
+    firstRun = spawnSync(join(preparedClone, 'quorate'), ['fail', 'a b', '--c'], {
       encoding: 'utf8',
-      env: env(prepared),
+      env: env(preparedClone),
     })
   })
 
@@ -72,5 +72,5 @@ export const newCloneForEachTest = (): void => {
     clone = createClone()
   })
   afterEach(() => rmSync(clone, { recursive: true, force: true }))
-  afterAll(() => rmSync(prepared, { recursive: true, force: true }))
+  afterAll(() => rmSync(preparedClone, { recursive: true, force: true }))
 }

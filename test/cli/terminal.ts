@@ -15,7 +15,7 @@ export const recorder = (options: { isTTY?: boolean; columns?: number; rows?: nu
  * The screen of a terminal after these bytes. Supports only the control sequences that quorate uses
  * (move up, clear, return, newline, colours).
  */
-export const screenOf = (
+export const emulateScreen = (
   bytes: string,
   columns: number,
   rows: number,

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { root } from '../operate/state-root.js'
 import '../compile.js'
 
-export const main = join(import.meta.dirname, '../../dist/cli/main.js')
+export const cliMainPath = join(import.meta.dirname, '../../dist/cli/main.js')
 
 /** A cluster on a host where no SSH server listens. */
-export const prepare = (): { file: string; env: NodeJS.ProcessEnv } => {
+export const prepareUnreachableCluster = (): { file: string; env: NodeJS.ProcessEnv } => {
   const [file, bin] = [join(root, 'prod.yaml'), join(root, 'bin')]
   mkdirSync(bin)
 

@@ -12,14 +12,21 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { clone, env, fresh, mainSaying, newCloneForEachTest, prepared } from './small-clone.js'
+import {
+  clone,
+  env,
+  firstRun,
+  newCloneForEachTest,
+  preparedClone,
+  renderMainSource,
+} from './small-clone.js'
 
 newCloneForEachTest()
 
 const usePrepared = (): void => {
   rmSync(clone, { recursive: true })
   // Keeps the timestamps of directories, unlike cpSync.
-  spawnSync('cp', ['-a', prepared, clone])
+  spawnSync('cp', ['-a', preparedClone, clone])
 }
 
 const run = (
@@ -37,13 +44,13 @@ const readNpmCalls = (clonePath = clone) =>
 
 describe('./quorate on a fresh clone', () => {
   it('installs, compiles, reports this on stderr, and passes on arguments and status', () => {
-    expect(fresh.stdout).toBe('one fail|a b|--c\n')
-    expect(fresh.status).toBe(4)
-    expect(fresh.stderr).toContain('installing Node packages')
-    expect(fresh.stderr).toContain('compiling')
-    expect(readNpmCalls(prepared)).toMatch(/^ci --include=dev/)
+    expect(firstRun.stdout).toBe('one fail|a b|--c\n')
+    expect(firstRun.status).toBe(4)
+    expect(firstRun.stderr).toContain('installing Node packages')
+    expect(firstRun.stderr).toContain('compiling')
+    expect(readNpmCalls(preparedClone)).toMatch(/^ci --include=dev/)
     expect(
-      readdirSync(join(prepared, '.quorate')).filter((name) => name.startsWith('dist')),
+      readdirSync(join(preparedClone, '.quorate')).filter((name) => name.startsWith('dist')),
     ).toEqual([])
   })
 
@@ -65,7 +72,7 @@ describe('./quorate on a fresh clone', () => {
   it('compiles again after a changed or deleted file, and removes old output', () => {
     usePrepared()
     writeFileSync(join(clone, 'src/cli/extra.ts'), 'export const x = 1\n')
-    writeFileSync(join(clone, 'src/cli/main.ts'), mainSaying('two'))
+    writeFileSync(join(clone, 'src/cli/main.ts'), renderMainSource('two'))
     touch('src/cli/main.ts', 5)
 
     expect(run().stdout).toBe('two \n')

@@ -4,7 +4,12 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { mayMount } from '../machine/may-mount.js'
-import { cleanUpAfterEachTest, cleanup, createSnapshotDir, member } from './snapshot-member.js'
+import {
+  cleanUpAfterEachTest,
+  cleanup,
+  createSnapshotDir,
+  startSnapshotMember,
+} from './snapshot-member.js'
 
 cleanUpAfterEachTest()
 
@@ -15,7 +20,7 @@ it.skipIf(!mayMount())('rejects a snapshot whose last part does not fit on the d
 
   const content = randomBytes(96 * 1024)
   await expect(
-    (await member(content, content.length + 32)).snapshot(join(directory, 's.db')),
+    (await startSnapshotMember(content, content.length + 32)).snapshot(join(directory, 's.db')),
   ).rejects.toMatchObject({ code: 'ENOSPC' })
   expect(await readdir(directory)).toEqual([])
 })

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { cleanUpAfterEachTest, createSnapshotDir, member } from './snapshot-member.js'
+import { cleanUpAfterEachTest, createSnapshotDir, startSnapshotMember } from './snapshot-member.js'
 
 cleanUpAfterEachTest()
 
@@ -13,7 +13,9 @@ it.each([1, 31, 32, 33, 500, 4096, 100_000])(
     const content = randomBytes(chunk < 32 ? 512 : 8192)
     const directory = await createSnapshotDir()
 
-    const result = await (await member(content, chunk)).snapshot(join(directory, 's.db'))
+    const result = await (await startSnapshotMember(content, chunk)).snapshot(
+      join(directory, 's.db'),
+    )
 
     expect(result).toMatchObject({
       bytes: content.length + 32,
@@ -44,7 +46,7 @@ it.each<[string, (file: Buffer) => Buffer]>([
   const path = join(directory, 's.db')
 
   await expect(
-    (await member(randomBytes(8192), 1000, corrupt)).snapshot(path),
+    (await startSnapshotMember(randomBytes(8192), 1000, corrupt)).snapshot(path),
   ).rejects.toMatchObject({ problem: { code: 'Q7522' } })
   expect(existsSync(path)).toBe(false)
   expect(await readdir(directory)).toEqual([])
@@ -52,7 +54,12 @@ it.each<[string, (file: Buffer) => Buffer]>([
 
 it('gives up when the member sends nothing more', async () => {
   const directory = await createSnapshotDir()
-  const client = await member(randomBytes(8192), 1000, (file) => file.subarray(0, 4096), false)
+  const client = await startSnapshotMember(
+    randomBytes(8192),
+    1000,
+    (file) => file.subarray(0, 4096),
+    false,
+  )
 
   await expect(client.snapshot(join(directory, 's.db'), { idleMs: 500 })).rejects.toMatchObject({
     timedOut: true,

@@ -150,8 +150,9 @@ describe('requests', () => {
     const port = await listen(
       tlsServer((_, response) => {
         pendingResponses.push(response)
-        if (pendingResponses.length === 4)
+        if (pendingResponses.length === 4) {
           for (const pendingResponse of pendingResponses) pendingResponse.end('ok')
+        }
       }),
     )
 

@@ -26,7 +26,7 @@ const encodeMessage = (blob) => {
 /**
  * A member that streams `content` with its checksum in chunks of a given size, and can damage it.
  */
-export const member = async (
+export const startSnapshotMember = async (
   content: Buffer,
   chunkBytes: number,
   corrupt: (file: Buffer) => Buffer = (file) => file,

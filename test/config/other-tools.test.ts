@@ -3,7 +3,7 @@ import { fieldTable } from '../../src/config/fields.js'
 import { otherToolFieldNames } from '../../src/config/other-tools.js'
 import { codes } from '../../src/model/codes.js'
 import { cli } from '../cli/terminal.js'
-import { expectProposalsToRun, machine, machines, validated } from './validated.js'
+import { expectProposalsToRun, machine, machines, runConfigValidate } from './run-validate.js'
 
 describe('the field names and values of another tool', () => {
   it.each([
@@ -44,7 +44,7 @@ describe('the field names and values of another tool', () => {
       'a user and a port have fields',
     ],
   ])('%s is one error that names %s', async (spec, advice) => {
-    expect(await validated(spec)).toMatchObject({
+    expect(await runConfigValidate(spec)).toMatchObject({
       status: 2,
       codes: [expect.any(String)],
       text: expect.stringMatching(
@@ -79,7 +79,9 @@ describe('a suggested `config explain` command', () => {
           wrongValue,
         )
 
-        expect((await validated(`${top}: ${JSON.stringify(value)}\nquux: 1`)).status).toBe(2)
+        expect((await runConfigValidate(`${top}: ${JSON.stringify(value)}\nquux: 1`)).status).toBe(
+          2,
+        )
       }
     },
   )

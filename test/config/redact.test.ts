@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { fieldTable, secretType } from '../../src/config/fields.js'
-import { validated } from './validated.js'
+import { runConfigValidate } from './run-validate.js'
 
 const expectHidden = async (spec: string): Promise<void> => {
-  const { text, json } = await validated(spec)
+  const { text, json } = await runConfigValidate(spec)
   expect(text).toMatch(/cluster\.yaml:\d+:\d+/)
   expect(text + json).not.toMatch(/s3cr3t|8675309/)
 }
@@ -24,7 +24,7 @@ it('every secret field is in this test', () => {
 
 describe.each(Object.entries(fields))('%s', (_, prefix) => {
   it('as text names where it belongs', async () => {
-    expect(await validated(`${prefix}s3cr3t`)).toMatchObject({
+    expect(await runConfigValidate(`${prefix}s3cr3t`)).toMatchObject({
       codes: ['Q1005'],
       text: expect.stringContaining('{ env: NAME }'),
     })
@@ -83,6 +83,6 @@ it.each([
 it.each(['proxy:\n  password: s3cr3t\n  quux: 1', 'proxy: { password: { env: A }, quux: 1 }'])(
   'a line without a secret is shown: %j',
   async (spec) => {
-    expect((await validated(spec)).text).toMatch(/\d \| .*quux: 1/)
+    expect((await runConfigValidate(spec)).text).toMatch(/\d \| .*quux: 1/)
   },
 )

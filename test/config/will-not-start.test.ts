@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { machine, machines, validated } from './validated.js'
+import { machine, machines, runConfigValidate } from './run-validate.js'
 
 const flags = (component: string, text: string): string =>
   `controlPlane: { extraArgs: { ${component}: { ${text} } } }`
@@ -51,7 +51,7 @@ it.each([
     'at most 61',
   ],
 ])('%s gets the %s', async (spec, problem, advice) => {
-  const { text, codes } = await validated(spec)
+  const { text, codes } = await runConfigValidate(spec)
   expect(codes).toHaveLength(1)
   for (const part of [problem, advice, 'will not start']) expect(text).toContain(part)
 })
@@ -61,7 +61,7 @@ it('an http:// issuer in an AuthenticationConfiguration is an error', async () =
     'a.yaml':
       'apiVersion: a\nkind: AuthenticationConfiguration\njwt: [{ issuer: { url: "http://a.example" } }]',
   }
-  const { text } = await validated(
+  const { text } = await runConfigValidate(
     'controlPlane: { files: { apiServer: { authentication-config: a.yaml } } }',
     files,
   )
@@ -76,12 +76,12 @@ it.each([
   smallPodSubnet.replace('/24', '/22'),
   `${smallPodSubnet}\n${highMaxPods}\n${flags('controllerManager', 'allocate-node-cidrs: false')}`,
   `network: { plugin: none }\n${highMaxPods}\n${flags('controllerManager', 'node-cidr-mask-size-ipv4: 23')}`,
-])('%s has no problem', async (spec) => expect((await validated(spec)).codes).toEqual([]))
+])('%s has no problem', async (spec) => expect((await runConfigValidate(spec)).codes).toEqual([]))
 
 it.each([
   ['v1.36.3', []],
   ['v1.37.3', ['Q1741']],
 ])('a feature gate that 1.37 has removed gets with %s: %j', async (version, codes) => {
   const spec = `kubernetesVersion: ${version}\n${flags('apiServer', 'feature-gates: SidecarContainers=true')}`
-  expect((await validated(spec)).codes).toEqual(codes)
+  expect((await runConfigValidate(spec)).codes).toEqual(codes)
 })

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile, packageProgram } from '../../src/package.js'
-import type { Tested } from './results.js'
+import type { TestedCluster } from './results.js'
 import type { Suite } from './suite.js'
 
 const name = 'conformance'
@@ -35,7 +35,7 @@ export interface TestCluster {
  */
 export const startCluster = async (
   { dir, images, etcdImage, bundle }: Pick<Suite, 'dir' | 'images' | 'etcdImage' | 'bundle'>,
-  { version, from, hardened }: Tested,
+  { version, from, hardened }: TestedCluster,
   signal: AbortSignal,
 ): Promise<TestCluster> => {
   process.env.QUORATE_STATE = join(dir, 'state')

@@ -164,7 +164,7 @@ const writeImage = async (
  * names are for tests that do not run here. `sources` is the directory with the sources of
  * Kubernetes. Returns the path of the directory. The registry is its binary `server`.
  */
-export const testImages = async (
+export const buildTestImages = async (
   cache: Cache,
   references: readonly string[],
   binaries: Readonly<Record<string, string>>,

@@ -7,14 +7,14 @@ import type { Emit } from '../../src/model/event.js'
 import { packageFile } from '../../src/package.js'
 import { startCluster } from './cluster.js'
 import {
-  linesOf,
-  nameOf,
-  page,
+  formatResultLines,
+  getResultsName,
   type Result,
   readResults,
+  renderConformancePage,
   type Summary,
   summarise,
-  type Tested,
+  type TestedCluster,
 } from './results.js'
 import { prepare, type Suite } from './suite.js'
 
@@ -23,7 +23,8 @@ import { prepare, type Suite } from './suite.js'
 
 /** In the repository, so that another computer continues with the tests that have not passed. */
 const resultsDirectory = packageFile('test/conformance/results')
-const getResultsPath = (tested: Tested): string => join(resultsDirectory, `${nameOf(tested)}.jsonl`)
+const getResultsPath = (tested: TestedCluster): string =>
+  join(resultsDirectory, `${getResultsName(tested)}.jsonl`)
 const hour = 3_600_000
 
 const stop = new AbortController()
@@ -67,7 +68,7 @@ const followResults = async (
  */
 const runTests = async (
   suite: Suite,
-  tested: Tested,
+  tested: TestedCluster,
   names: readonly string[],
 ): Promise<boolean> => {
   const { dir, binary, ginkgo, env, bundle } = suite
@@ -127,13 +128,13 @@ const runTests = async (
 }
 
 /** Saves the results of this version, and writes the page from those of all versions. */
-const save = ({ tests }: Suite, tested: Tested): Summary => {
+const save = ({ tests }: Suite, tested: TestedCluster): Summary => {
   const results = readResults(getResultsPath(tested))
-  writeFileSync(getResultsPath(tested), linesOf(results))
+  writeFileSync(getResultsPath(tested), formatResultLines(results))
 
   const summary = summarise(tested, new Date().toISOString().slice(0, 10), tests, results)
   writeFileSync(
-    join(resultsDirectory, `${nameOf(tested)}.json`),
+    join(resultsDirectory, `${getResultsName(tested)}.json`),
     `${JSON.stringify(summary, undefined, 2)}\n`,
   )
 
@@ -141,13 +142,13 @@ const save = ({ tests }: Suite, tested: Tested): Summary => {
     .filter((name) => name.endsWith('.json'))
     .sort()
     .map((name) => JSON.parse(readFileSync(join(resultsDirectory, name), 'utf8')) as Summary)
-  writeFileSync(packageFile('docs/reference/conformance.md'), page(summaries))
+  writeFileSync(packageFile('docs/reference/conformance.md'), renderConformancePage(summaries))
 
   return summary
 }
 
-const test = async (tested: Tested, focus: string | undefined): Promise<boolean> => {
-  console.log(`== Kubernetes ${nameOf(tested)}`)
+const test = async (tested: TestedCluster, focus: string | undefined): Promise<boolean> => {
+  console.log(`== Kubernetes ${getResultsName(tested)}`)
   const suite = await prepare(tested.version, emit, signal)
   const results = readResults(getResultsPath(tested))
   const pattern = new RegExp(focus ?? '')
@@ -179,7 +180,7 @@ const requestedVersions = args.filter((arg) => knownVersions.includes(arg))
 const focus = args.find((arg) => !['after-upgrade', 'hardened', ...knownVersions].includes(arg))
 
 const variants = (requestedVersions.length > 0 ? requestedVersions : knownVersions).flatMap(
-  (version): Tested[] => {
+  (version): TestedCluster[] => {
     const from = knownVersions[knownVersions.indexOf(version) - 1]
     if (!afterUpgrade) return [{ version, ...profile }]
     return from ? [{ version, from, ...profile }] : []

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import { linesOf, page, readResults, summarise } from './results.js'
+import { formatResultLines, readResults, renderConformancePage, summarise } from './results.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-results-'))
 afterAll(() => rmSync(dir, { recursive: true }))
@@ -40,20 +40,20 @@ describe('results of the conformance tests', () => {
       `${line('b', 'failed', '\nlate\nstack')}${line('a', 'failed', 'no')}${line('a', 'passed')}`,
     )
 
-    const saved = linesOf(readResults(file))
+    const saved = formatResultLines(readResults(file))
     expect(saved).toBe(
       '{"name":"a","state":"passed","seconds":1,"attempts":2}\n{"name":"b","state":"failed","seconds":1,"attempts":1,"reason":"late"}\n',
     )
 
     writeFileSync(file, saved)
-    expect(linesOf(readResults(file))).toBe(saved)
+    expect(formatResultLines(readResults(file))).toBe(saved)
   })
 
   it('count attempts over several runs, and the page shows them', () => {
     const old = '{"name":"old","state":"passed","seconds":1,"attempts":null}\n'
     writeFileSync(file, `${old}${line('a', 'failed', 'no')}${line('b', 'passed')}`)
     for (const state of ['failed', 'passed']) {
-      writeFileSync(file, linesOf(readResults(file)) + line('a', state))
+      writeFileSync(file, formatResultLines(readResults(file)) + line('a', state))
     }
 
     const summary = summarise(
@@ -68,7 +68,9 @@ describe('results of the conformance tests', () => {
       repeated: [{ name: 'a', attempts: 3 }],
       uncounted: 1,
     })
-    expect(page([summary])).toMatch(/attempts of 1 tests were not recorded[\s\S]*\| a \| 3 \|/)
+    expect(renderConformancePage([summary])).toMatch(
+      /attempts of 1 tests were not recorded[\s\S]*\| a \| 3 \|/,
+    )
   })
 
   it('are empty before the first run', () => {

@@ -13,7 +13,7 @@ export interface Result {
 }
 
 /** The cluster's Kubernetes version, and the version `from` which it was upgraded. */
-export interface Tested {
+export interface TestedCluster {
   version: string
   from?: string
   /** The cluster has `security.profile: hardened`. */
@@ -21,11 +21,11 @@ export interface Tested {
 }
 
 /** Name of the files with the results. */
-export const nameOf = ({ version, from, hardened }: Tested): string =>
+export const getResultsName = ({ version, from, hardened }: TestedCluster): string =>
   `${version}${from ? `-from-${from}` : ''}${hardened ? '-hardened' : ''}`
 
 /** Results of one cluster. The page in docs/ is generated from these files. */
-export interface Summary extends Tested {
+export interface Summary extends TestedCluster {
   /** Day of the last result, for example 2026-12-17. */
   date: string
   passed: number
@@ -68,7 +68,7 @@ export const readResults = (file: string): Map<string, Result> => {
  * One line for each test, in the order of their names, so that a further run changes only the lines
  * of its tests.
  */
-export const linesOf = (results: ReadonlyMap<string, Result>): string =>
+export const formatResultLines = (results: ReadonlyMap<string, Result>): string =>
   [...results.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((result) => {
@@ -85,7 +85,7 @@ const getFailureReason = ({ reason = '' }: Result): string =>
   (reason.split('\n').find((line) => line.trim() !== '') ?? '').trim().slice(0, 200)
 
 export const summarise = (
-  tested: Tested,
+  tested: TestedCluster,
   date: string,
   tests: readonly string[],
   results: ReadonlyMap<string, Result>,
@@ -132,7 +132,7 @@ const renderSection = (summary: Summary): string => {
 
   return [
     `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}${hardened ? ', with the hardened profile' : ''}`,
-    `${counts} [Result of each test](../../test/conformance/results/${nameOf(summary)}.jsonl).`,
+    `${counts} [Result of each test](../../test/conformance/results/${getResultsName(summary)}.jsonl).`,
     ...(uncounted > 0
       ? [
           `The attempts of ${uncounted} tests were not recorded, so some of them may have passed only when they ran again.`,
@@ -149,7 +149,7 @@ const renderSection = (summary: Summary): string => {
 }
 
 /** Text of docs/reference/conformance.md. */
-export const page = (summaries: readonly Summary[]): string =>
+export const renderConformancePage = (summaries: readonly Summary[]): string =>
   `${[
     '# Conformance tests',
     '<!-- Made by scripts/test conformance. Do not edit. -->',

@@ -5,9 +5,9 @@ import { type Bundle, ensureBundle } from '../../src/bundle/ensure.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Emit } from '../../src/model/event.js'
 import { packageFile } from '../../src/package.js'
+import { compileConformanceBinaries } from './binaries.js'
 import { registry } from './cluster.js'
-import { testImages } from './images.js'
-import { testPrograms } from './programs.js'
+import { buildTestImages } from './images.js'
 
 const root = packageFile('.quorate/conformance')
 
@@ -36,7 +36,7 @@ export const prepare = async (version: string, emit: Emit, signal: AbortSignal):
 
   const cache = openCache(root)
   const bundle = await ensureBundle({ kubernetesVersion: version, source: 'auto', emit, signal })
-  const { binaries, sources } = await testPrograms(cache, version, emit, signal)
+  const { binaries, sources } = await compileConformanceBinaries(cache, version, emit, signal)
   const binary = binaries['conformance.test'] ?? ''
   const registries = join(dir, 'registries.yaml')
 
@@ -65,7 +65,7 @@ export const prepare = async (version: string, emit: Emit, signal: AbortSignal):
   const references = allImages.filter((reference) => reference.startsWith(registry.host))
   const etcdImage = allImages.find((reference) => reference.includes('/etcd:')) ?? ''
 
-  const images = await testImages(
+  const images = await buildTestImages(
     cache,
     references,
     { ...bundle.binaries, ...binaries },

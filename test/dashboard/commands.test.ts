@@ -8,9 +8,9 @@ import { runCli } from '../../src/cli/run.js'
 import { getStateDir } from '../../src/operate/state/state.js'
 import type { WatchOptions } from '../../src/operate/watch/watch.js'
 import { cli, recorder } from '../cli/terminal.js'
-import { query, sampleSnapshot, scratch } from './sample.js'
+import { createScratchDirectory, query, sampleSnapshot } from './sample.js'
 
-beforeEach(() => void vi.stubEnv('QUORATE_STATE', scratch()))
+beforeEach(() => void vi.stubEnv('QUORATE_STATE', createScratchDirectory()))
 afterEach(() => void vi.unstubAllEnvs())
 
 /** Starts a command with a watcher that has no cluster behind it. */
@@ -107,7 +107,7 @@ it('--no-drift reaches the watcher', async () => {
 
 describe('the browser', () => {
   it('gets an address that leads to the page, without the secret', async () => {
-    const directory = scratch()
+    const directory = createScratchDirectory()
     const urlFile = join(directory, 'given')
     writeFileSync(
       join(directory, 'browser'),

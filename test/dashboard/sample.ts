@@ -90,7 +90,7 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
 }
 
 /** A directory that is removed after the test. */
-export const scratch = (): string => {
+export const createScratchDirectory = (): string => {
   const directory = mkdtempSync(join(tmpdir(), 'quorate-server-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   return directory

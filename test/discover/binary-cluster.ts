@@ -1,6 +1,6 @@
 import { withDiscovery } from '../../src/discover/cluster.js'
-import { kubeconfig } from '../doctor/live/surveys.js'
-import type { Host, World } from './world.js'
+import { kubeconfig } from '../doctor/live/discoveries.js'
+import type { FakeLoginHost, FakeLogins } from './fake-logins.js'
 
 export const ip = (n: number) => `192.0.2.${n}`
 export const vip = ip(10)
@@ -15,7 +15,7 @@ backend kube-apiservers
 ${[21, 22, 23].map((n) => `  server s${n} ${ip(n)}:6443 check inter 3s fall 4`).join('\n')}
 `
 
-const balancer = (n: number, peer: number | undefined, holdsVip: boolean): Host => ({
+const balancer = (n: number, peer: number | undefined, holdsVip: boolean): FakeLoginHost => ({
   name: `lb-${n - 10}`,
   addresses: [ip(n), ...(holdsVip ? [vip] : [])],
   runs: ['haproxy -f /opt/lb/api.cfg', 'keepalived -n'],
@@ -26,7 +26,7 @@ const balancer = (n: number, peer: number | undefined, holdsVip: boolean): Host 
   },
 })
 
-const controlPlane = (n: number): Host => ({
+const controlPlane = (n: number): FakeLoginHost => ({
   name: `cp-${n - 20}`,
   addresses: [ip(n)],
   runs: [`kube-apiserver --etcd-servers=http://${ip(41)}:2379 --shutdown-delay-duration 1m5s`],
@@ -36,7 +36,7 @@ const controlPlane = (n: number): Host => ({
 export const hosts = ({
   unicast = true,
   neighbours = { [vip]: 'aa', [ip(11)]: 'aa', [ip(99)]: 'bb' },
-} = {}): Host[] => [
+} = {}): FakeLoginHost[] => [
   {
     name: 'w-1',
     addresses: [ip(31)],
@@ -56,5 +56,9 @@ export const hosts = ({
   { name: 'printer', addresses: [ip(99)] },
 ]
 
-export const discoverOf = (logins: World, namedHosts = [`admin@${ip(31)}`], knownMachines = []) =>
+export const discoverWithLogins = (
+  logins: FakeLogins,
+  namedHosts = [`admin@${ip(31)}`],
+  knownMachines = [],
+) =>
   withDiscovery({ hosts: namedHosts, known: knownMachines }, async (discovery) => discovery, logins)

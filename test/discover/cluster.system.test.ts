@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { listDiscoveredMachines } from '../../src/discover/machines.js'
 import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
-import { discoverOf, hosts, ip, vip } from './binary-cluster.js'
-import { World } from './world.js'
+import { discoverWithLogins, hosts, ip, vip } from './binary-cluster.js'
+import { FakeLogins } from './fake-logins.js'
 
 const listHostNames = ({ hosts }) => hosts.map(({ name }) => name)
 const allNames = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']
 
 describe('machine discovery', () => {
   it('finds all machines from one worker, with its login, and tries no other address', async () => {
-    const logins = new World(hosts())
-    const discovery = await discoverOf(logins)
+    const logins = new FakeLogins(hosts())
+    const discovery = await discoverWithLogins(logins)
 
     expect(listHostNames(discovery)).toEqual(allNames)
     expect(discovery.endpoint).toEqual({ host: vip, port: 6443, address: vip })
@@ -26,17 +26,17 @@ describe('machine discovery', () => {
 
   it('never keeps the virtual IP as the address of its holder', async () => {
     const createLogins = () =>
-      new World(hosts({ neighbours: {} }), [vip, ...[12, 21, 22, 23, 31, 41].map(ip)])
+      new FakeLogins(hosts({ neighbours: {} }), [vip, ...[12, 21, 22, 23, 31, 41].map(ip)])
 
     for (const namedHost of [ip(31), vip]) {
-      const [holder] = listDiscoveredMachines(await discoverOf(createLogins(), [namedHost]))
+      const [holder] = listDiscoveredMachines(await discoverWithLogins(createLogins(), [namedHost]))
       expect(holder).toMatchObject({ name: 'lb-1', address: ip(11), hostName: vip })
     }
   })
 
   it('says that it cannot find a multicast peer, and accepts it from the user', async () => {
-    const createLogins = () => new World(hosts({ unicast: false }))
-    const withoutPeer = await discoverOf(createLogins())
+    const createLogins = () => new FakeLogins(hosts({ unicast: false }))
+    const withoutPeer = await discoverWithLogins(createLogins())
 
     expect(listHostNames(withoutPeer)).not.toContain('lb-2')
     expect(withoutPeer.unexamined).toContainEqual({
@@ -44,14 +44,16 @@ describe('machine discovery', () => {
       reason: expect.stringContaining('multicast'),
     })
 
-    const withPeer = await discoverOf(createLogins(), [ip(31), ip(12)])
+    const withPeer = await discoverWithLogins(createLogins(), [ip(31), ip(12)])
     expect(listHostNames(withPeer)).toEqual(allNames)
     expect(withPeer.unexamined.map(({ what }) => what)).not.toContain('other load balancers')
   })
 
   it('names a dead machine and one with an unknown host key, and continues', async () => {
     const partlyDownHosts = hosts().map((host) => ({ ...host, isDown: host.name === 'lb-2' }))
-    const discovery = await discoverOf(new World(partlyDownHosts, [11, 12, 21, 23, 31, 41].map(ip)))
+    const discovery = await discoverWithLogins(
+      new FakeLogins(partlyDownHosts, [11, 12, 21, 23, 31, 41].map(ip)),
+    )
 
     expect(listHostNames(discovery)).toEqual(['cp-1', 'cp-3', 'etcd-1', 'lb-1', 'w-1'])
     expect(discovery.unreached).toMatchObject([
@@ -62,20 +64,24 @@ describe('machine discovery', () => {
 
   it('keeps a dead load balancer from an earlier discovery', async () => {
     const knownMachines = listDiscoveredMachines(
-      await discoverOf(new World(hosts({ unicast: false })), [ip(31), ip(12)]),
+      await discoverWithLogins(new FakeLogins(hosts({ unicast: false })), [ip(31), ip(12)]),
     )
     const partlyDownHosts = hosts({ unicast: false }).map((host) => ({
       ...host,
       isDown: host.name === 'lb-2',
     }))
-    const { unreached } = await discoverOf(new World(partlyDownHosts), [], knownMachines)
+    const { unreached } = await discoverWithLogins(
+      new FakeLogins(partlyDownHosts),
+      [],
+      knownMachines,
+    )
 
     expect(unreached).toMatchObject([{ name: 'lb-2', roles: ['balancer'] }])
   })
 
   it('reports that it cannot inspect the load balancers behind the endpoint', async () => {
-    const discovery = await discoverOf(
-      new World(hosts({ neighbours: {} }).filter(({ name }) => !name.startsWith('lb'))),
+    const discovery = await discoverWithLogins(
+      new FakeLogins(hosts({ neighbours: {} }).filter(({ name }) => !name.startsWith('lb'))),
     )
 
     expect(discovery.unreached).toEqual([])
@@ -84,7 +90,9 @@ describe('machine discovery', () => {
 })
 
 it('an observed cluster has the timings and services that were found, and survives JSON', async () => {
-  const cluster = buildObservedCluster(await discoverOf(new World(hosts())), 'shop', [ip(31)])
+  const cluster = buildObservedCluster(await discoverWithLogins(new FakeLogins(hosts())), 'shop', [
+    ip(31),
+  ])
 
   expect(cluster).toMatchObject({
     balancer: 'haproxy-keepalived',

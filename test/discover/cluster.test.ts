@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { discoverOf, hosts } from './binary-cluster.js'
-import { World } from './world.js'
+import { discoverWithLogins, hosts } from './binary-cluster.js'
+import { FakeLogins } from './fake-logins.js'
 
 describe('machine discovery', () => {
   it('fails with the problem of the named host', async () => {
-    await expect(discoverOf(new World(hosts(), []))).rejects.toMatchObject({
+    await expect(discoverWithLogins(new FakeLogins(hosts(), []))).rejects.toMatchObject({
       problem: { code: 'Q3007' },
     })
   })
@@ -12,8 +12,10 @@ describe('machine discovery', () => {
   it.each(['-oProxyCommand=x', 'a b', 'root@', 'host:99999', ''])(
     'refuses the host "%s"',
     async (host) => {
-      const logins = new World(hosts())
-      await expect(discoverOf(logins, [host])).rejects.toMatchObject({ problem: { code: 'Q4903' } })
+      const logins = new FakeLogins(hosts())
+      await expect(discoverWithLogins(logins, [host])).rejects.toMatchObject({
+        problem: { code: 'Q4903' },
+      })
       expect(logins.tried.size).toBe(0)
     },
   )

@@ -8,7 +8,7 @@ import { discoverHost } from '../../src/discover/host.js'
 import { runProcess } from '../../src/machine/process.js'
 import { findHostFileText, findRunningProcess } from '../../src/model/discovery.js'
 import { TestCa } from '../client/support/certificates.js'
-import { kubeconfig } from '../doctor/live/surveys.js'
+import { kubeconfig } from '../doctor/live/discoveries.js'
 import { mayMount } from '../machine/may-mount.js'
 
 /**

@@ -4,14 +4,14 @@ import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
 import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import { findHostRisk } from '../../src/drill/faults/host-safety.js'
 import { faultTable } from '../../src/drill/faults/table.js'
-import { ip, kubeconfig } from '../doctor/live/surveys.js'
+import { ip, kubeconfig } from '../doctor/live/discoveries.js'
 import { sample } from '../doctor/samples.js'
-import { type Host, World } from './world.js'
+import { type FakeLoginHost, FakeLogins } from './fake-logins.js'
 
 const vip = ip(10)
 
 /** Three control planes with Pacemaker. The first lists the virtual IP before its own address. */
-const hosts = (): Host[] =>
+const hosts = (): FakeLoginHost[] =>
   [11, 12, 13].map((n) => ({
     name: `lb-${n - 10}`,
     addresses: n === 11 ? [vip, ip(n)] : [ip(n)],
@@ -28,9 +28,10 @@ const hosts = (): Host[] =>
     },
   }))
 
-const createLogins = (clusterHosts: Host[]) => new World(clusterHosts, [10, 11, 12, 13].map(ip))
+const createLogins = (clusterHosts: FakeLoginHost[]) =>
+  new FakeLogins(clusterHosts, [10, 11, 12, 13].map(ip))
 
-const discover = (logins: World) =>
+const discover = (logins: FakeLogins) =>
   withDiscovery({ hosts: [vip] }, async (discovery) => discovery, logins)
 
 it('finds the Corosync nodes by their own addresses, and never reads the Corosync key', async () => {
@@ -43,7 +44,7 @@ it('finds the Corosync nodes by their own addresses, and never reads the Corosyn
   expect(JSON.stringify(discovery)).not.toContain('c2VjcmV0')
 })
 
-it.each<[string, (clusterHosts: Host[]) => unknown, string[]]>([
+it.each<[string, (clusterHosts: FakeLoginHost[]) => unknown, string[]]>([
   ['nothing', () => {}, []],
   [
     'two holders',

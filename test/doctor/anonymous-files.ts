@@ -20,7 +20,7 @@ export const balancer = (
   ].join('\n')
 
 export const tls = 'default-server check-ssl verify none'
-export const asks = (path: string): string[] => [`option httpchk GET ${path}`, tls]
+export const httpsCheck = (path: string): string[] => [`option httpchk GET ${path}`, tls]
 
 export const manifest = (...flags: string[]): string =>
   JSON.stringify({
@@ -37,9 +37,11 @@ export const manifest = (...flags: string[]): string =>
 export const authentication = (enabled: boolean, ...paths: string[]): string =>
   `apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\nanonymous: ${JSON.stringify({ enabled, conditions: paths.map((path) => ({ path })) })}\n`
 
-export const closed: Files = { 'kube-apiserver.yaml': manifest('--anonymous-auth=false') }
+export const anonymousAuthDisabled: Files = {
+  'kube-apiserver.yaml': manifest('--anonymous-auth=false'),
+}
 
-export const findingsAmong = (files: Files) =>
+export const listFileFindings = (files: Files) =>
   diagnose(Object.entries(files).map(([path, text]) => ({ path, text }))).findings
 
 export const virtualServer = (check: string, delay = 2): string =>

@@ -4,17 +4,17 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text as readAll } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { corrected } from '../../bench/consequences/corrected.js'
+import { withCorrections } from '../../bench/consequences/corrected.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { TestCa } from '../client/support/certificates.js'
 import { EtcdCluster, etcdBinary, freePort } from '../client/support/etcd-cluster.js'
-import { endChild } from '../end-child.js'
+import { killChildProcess } from '../kill-child.js'
 import {
-  asks,
+  anonymousAuthDisabled,
   authentication,
   balancer,
-  closed,
-  findingsAmong,
+  httpsCheck,
+  listFileFindings,
   withCertificate,
 } from './anonymous-files.js'
 
@@ -22,7 +22,7 @@ const binaries = { etcd: etcdBinary(), apiServer: apiServerBinary() }
 const configuration = authentication(true, '/livez')
 
 describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
-  ['--anonymous-auth=false', closed],
+  ['--anonymous-auth=false', anonymousAuthDisabled],
   ['an AuthenticationConfiguration without /readyz', { 'authentication.yaml': configuration }],
 ])('the real haproxy in front of an API server with %s', (_, otherFiles) => {
   let etcdCluster: EtcdCluster
@@ -43,7 +43,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
   beforeAll(async () => {
     etcdCluster = await EtcdCluster.start(binaries.etcd ?? '', 1)
     const flags =
-      otherFiles === closed
+      otherFiles === anonymousAuthDisabled
         ? { 'anonymous-auth': 'false' }
         : { 'authentication-config': save(configuration) }
 
@@ -74,7 +74,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
       { stdio: 'inherit' },
     )
 
-    onTestFinished(() => endChild(haproxy))
+    onTestFinished(() => killChildProcess(haproxy))
 
     const readStates = async (): Promise<string[]> => {
       const [names, ...rows] = (await readAll(connect(socket).end('show stat -1 4 -1\n')))
@@ -95,21 +95,21 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
   }
 
   const applyCorrection = (check: string[]): string =>
-    corrected(
+    withCorrections(
       balancer(check),
-      findingsAmong({ 'haproxy.cfg': balancer(check), ...otherFiles })[0].correction,
+      listFileFindings({ 'haproxy.cfg': balancer(check), ...otherFiles })[0].correction,
     )
 
   it('marks all servers as down with an anonymous check, as doctor says', async () => {
-    const text = balancer(asks('/readyz'))
-    expect(findingsAmong({ 'haproxy.cfg': text, ...otherFiles })).toMatchObject([
+    const text = balancer(httpsCheck('/readyz'))
+    expect(listFileFindings({ 'haproxy.cfg': text, ...otherFiles })).toMatchObject([
       { rule: 'haproxy/check-fails', severity: 'error' },
     ])
 
     await (await startHaproxy(text))().toEqual(['DOWN 401'])
   })
 
-  it.each([[['option tcp-check']], [asks('/readyz')], [asks('/livez')]])(
+  it.each([[['option tcp-check']], [httpsCheck('/readyz')], [httpsCheck('/livez')]])(
     'keeps them up after the correction of %j',
     async (check) => {
       await (

@@ -1,21 +1,22 @@
 import { describe, expect, it } from 'vitest'
-import { corrected } from '../../bench/consequences/corrected.js'
+import { withCorrections } from '../../bench/consequences/corrected.js'
 import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import {
-  asks,
+  anonymousAuthDisabled,
   authentication,
   balancer,
-  closed,
-  findingsAmong,
+  httpsCheck,
+  listFileFindings,
   manifest,
   tls,
   virtualServer,
   withCertificate,
 } from './anonymous-files.js'
-import { keepalivedConf, requestScript } from './keepalived-files.js'
+import { keepalivedConf, requestScript } from './keepalived/configs.js'
 
-const summarize = (files) => findingsAmong(files).map(({ severity, rule }) => `${severity} ${rule}`)
-const getFirstCorrection = (files) => findingsAmong(files)[0].correction
+const summarize = (files) =>
+  listFileFindings(files).map(({ severity, rule }) => `${severity} ${rule}`)
+const getFirstCorrection = (files) => listFileFindings(files)[0].correction
 
 const withOtherListener = (port: number, address = '10.0.0.1') => ({
   more: `listen other\n  bind :${port}\n  server s ${address}:${port}\n`,
@@ -33,7 +34,7 @@ describe.each([
   ['RKE2', withOtherListener(9345), {}, 'warning'],
   ['k0s', withOtherListener(8132), {}, 'warning'],
   ['k0s', withOtherListener(9443), {}, 'warning'],
-  ['--anonymous-auth=false', {}, closed, 'error'],
+  ['--anonymous-auth=false', {}, anonymousAuthDisabled, 'error'],
   [
     '--anonymous-auth=false',
     {},
@@ -55,27 +56,27 @@ describe.each([
 
     it('is warned of a check that sends no request, which still predicts an outage', () => {
       expect(summarize(files([]))).toEqual(['warning haproxy/no-readiness'])
-      expect(findingsAmong(files([]))[0].outages).toContainEqual({
+      expect(listFileFindings(files([]))[0].outages).toContainEqual({
         fault: 'apiserver-freeze',
         span: 'until repaired',
       })
     })
 
     it('is told that an anonymous check fails', () =>
-      expect(summarize(files(asks('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
+      expect(summarize(files(httpsCheck('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
 
     it.each([
       [[]],
-      [asks('/readyz')],
-      [asks('/livez')],
+      [httpsCheck('/readyz')],
+      [httpsCheck('/livez')],
       [['option httpchk']],
-      [[...asks('/readyz'), 'option tcp-check']],
+      [[...httpsCheck('/readyz'), 'option tcp-check']],
     ])('gets a certificate in the correction of %j', (check) => {
       const correction = getFirstCorrection(files(check))
       expect(correction[0]).toContain(reason)
       expect(correction[1]).toContain('add `crt /etc/haproxy/readyz.pem`')
 
-      const correctedConfig = corrected(balancer(check, options), correction)
+      const correctedConfig = withCorrections(balancer(check, options), correction)
       expect(correctedConfig).toContain('http-check expect rstatus 200|401')
       expect(summarize({ ...otherFiles, 'haproxy.cfg': correctedConfig })).toEqual([
         'warning haproxy/no-readiness',
@@ -93,9 +94,9 @@ describe.each([
 describe('haproxy', () => {
   it.each([
     [[]],
-    [asks('/healthz')],
+    [httpsCheck('/healthz')],
     [['option httpchk']],
-    [[...asks('/readyz'), 'option tcp-check']],
+    [[...httpsCheck('/readyz'), 'option tcp-check']],
   ])('begins the correction of %j with a test, if nothing is known', (check) =>
     expect(getFirstCorrection({ 'haproxy.cfg': balancer(check) })[0]).toMatch(
       /^# First confirm that `curl -k .*401.*stop the API/,
@@ -117,7 +118,7 @@ describe('haproxy', () => {
     ],
   ])('may check anonymously if the path is open (%#)', (options, otherFiles) => {
     expect(
-      summarize({ 'haproxy.cfg': balancer(asks('/readyz?verbose'), options), ...otherFiles }),
+      summarize({ 'haproxy.cfg': balancer(httpsCheck('/readyz?verbose'), options), ...otherFiles }),
     ).toEqual([])
     expect(summarize({ 'haproxy.cfg': balancer([], options), ...otherFiles })).toEqual([
       'error haproxy/no-readiness',
@@ -127,7 +128,7 @@ describe('haproxy', () => {
   it('takes a check that expects 401 as a sign of a refusal', () =>
     expect(
       getFirstCorrection({
-        'haproxy.cfg': balancer([...asks('/readyz'), 'http-check expect status 401']),
+        'haproxy.cfg': balancer([...httpsCheck('/readyz'), 'http-check expect status 401']),
       }),
     ).toContain('http-check expect rstatus 200|401'))
 
@@ -136,15 +137,20 @@ describe('haproxy', () => {
       'option httpchk',
       'http-check send meth GET uri /readyz hdr Authorization "Bearer hunter2hunter2"',
     ])
-    const correction = getFirstCorrection({ 'haproxy.cfg': text, ...closed })
+    const correction = getFirstCorrection({ 'haproxy.cfg': text, ...anonymousAuthDisabled })
 
     expect(correction.join()).not.toContain('hunter2')
-    expect(corrected(text, correction)).toContain('hunter2')
-    expect(summarize({ 'haproxy.cfg': corrected(text, correction), ...closed })).toEqual([])
+    expect(withCorrections(text, correction)).toContain('hunter2')
+    expect(
+      summarize({ 'haproxy.cfg': withCorrections(text, correction), ...anonymousAuthDisabled }),
+    ).toEqual([])
   })
 
   it('gets no certificate that the requests of clients would use too', () => {
-    const findings = findingsAmong({ 'haproxy.cfg': balancer([`${tls} ssl`]), ...closed })
+    const findings = listFileFindings({
+      'haproxy.cfg': balancer([`${tls} ssl`]),
+      ...anonymousAuthDisabled,
+    })
     const { correction } = findings.find(({ rule }) => rule === 'haproxy/no-readiness')
     expect(correction).toContain('http-check expect rstatus 200|401')
     expect(correction.join()).toContain('Do not add crt')
@@ -177,7 +183,7 @@ describe('haproxy', () => {
     ],
   ])('is evaluated by what the API of a live cluster shows (%#)', (api, severity) => {
     const hosts = [
-      { name: 'lb', files: [{ path: 'haproxy.cfg', text: balancer(asks('/readyz')) }] },
+      { name: 'lb', files: [{ path: 'haproxy.cfg', text: balancer(httpsCheck('/readyz')) }] },
     ]
 
     const { findings } = diagnoseDiscovery({
@@ -197,7 +203,7 @@ describe('keepalived', () => {
 
   it('keeps the real servers that refuse anonymous requests', () => {
     for (const files of [
-      { 'keepalived.conf': tcp, ...closed },
+      { 'keepalived.conf': tcp, ...anonymousAuthDisabled },
       { 'keepalived.conf': tcp + tcp.replaceAll('6443', '9345') },
     ]) {
       expect(summarize(files)).toEqual(['warning keepalived/no-readiness'])
@@ -231,7 +237,7 @@ describe('keepalived', () => {
     ],
   ])('the correction of %s, after which a check releases the address,', (id, conf) => {
     const getCorrection = (script: string, otherFiles = {}) =>
-      findingsAmong({ 'keepalived.conf': conf(script), ...otherFiles }).find(
+      listFileFindings({ 'keepalived.conf': conf(script), ...otherFiles }).find(
         ({ rule }) => rule === `keepalived/${id}`,
       ).correction
 
@@ -240,11 +246,11 @@ describe('keepalived', () => {
     it('first replaces a script that gets 401', () => {
       const filesWithScript = {
         'check.sh': '#!/bin/sh\ncurl -sk \\\n  https://localhost:6443/healthz | grep -q ok\n',
-        ...closed,
+        ...anonymousAuthDisabled,
       }
 
       for (const correction of [
-        getCorrection(strictScript, closed),
+        getCorrection(strictScript, anonymousAuthDisabled),
         getCorrection('script check.sh', filesWithScript),
       ]) {
         expect(correction.join('\n')).toMatch(
@@ -264,14 +270,14 @@ describe('keepalived', () => {
         requestScript,
         strictScript.replace('-o', '--cert /etc/check.pem -o'),
       ]) {
-        expect(getCorrection(script, closed).join()).not.toContain('script "')
+        expect(getCorrection(script, anonymousAuthDisabled).join()).not.toContain('script "')
       }
     })
   })
 })
 
 it('moves health checks before it closes the insecure port', () => {
-  const findings = findingsAmong({
+  const findings = listFileFindings({
     'kube-apiserver.yaml': manifest('--insecure-port=8080', '--insecure-bind-address=0.0.0.0'),
   })
   expect(findings.map(({ correction }) => correction[0])).toEqual(

@@ -6,10 +6,10 @@ import { inferHostsFromPaths } from '../../src/doctor/infer-hosts.js'
 import { limits } from '../../src/doctor/limits.js'
 import { createRedaction } from '../../src/doctor/secrets.js'
 import { cli } from '../cli/terminal.js'
-import { asJson, directories, doctor } from './folders.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from './run-doctor.js'
 import { sample } from './samples.js'
 
-const createDirectory = directories()
+const createDirectory = useFileDirectories()
 
 const healthyUnit = sample('etcd/etcd.service').text
 
@@ -68,7 +68,7 @@ describe('quorate doctor', () => {
   })
 
   it('prints JSON with host, position and outages', async () => {
-    const { findings } = await asJson(
+    const { findings } = await runDoctorAsJson(
       createDirectory({ 'e1/etc/systemd/system/etcd.service': twoMemberUnit }),
       '.',
     )
@@ -115,7 +115,12 @@ describe('quorate doctor', () => {
       })
     }
 
-    const { findings, unexamined } = await asJson(directory, '.', '--ignore', 'etcd/quorum@b')
+    const { findings, unexamined } = await runDoctorAsJson(
+      directory,
+      '.',
+      '--ignore',
+      'etcd/quorum@b',
+    )
     expect(findings.map(({ host }) => host)).toEqual(['a'])
     expect(unexamined).toEqual([
       { what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is not a rule' },
@@ -168,7 +173,7 @@ describe('quorate doctor', () => {
     symlinkSync('.', join(directory, 'again'))
     symlinkSync(join(createDirectory({ two: twoMemberUnit }), 'two'), join(directory, 'outside'))
 
-    const { findings, examined, unexamined } = await asJson(directory, '.')
+    const { findings, examined, unexamined } = await runDoctorAsJson(directory, '.')
     expect([findings, examined.length]).toEqual([[], 1])
     expect(
       unexamined.map(({ what, reason }) => `${what.replace(/(d\/)+/, '')}: ${reason}`).sort(),

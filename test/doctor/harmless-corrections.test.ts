@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { corrected } from '../../bench/consequences/corrected.js'
-import { keepalivedConf, requestScript, sound } from './keepalived-files.js'
+import { withCorrections } from '../../bench/consequences/corrected.js'
+import { keepalivedConf, requestScript, validKeepalivedParts } from './keepalived/configs.js'
 import { diagnose } from './samples.js'
 
 type File = { path: string; text: string }
@@ -12,7 +12,7 @@ const findCorrection = (rule: string, files: Parameters<typeof diagnose>[0]): st
 }
 
 const correct = (rule: string, file: File): string => {
-  const text = corrected(file.text, findCorrection(rule, [file]).split('\n'))
+  const text = withCorrections(file.text, findCorrection(rule, [file]).split('\n'))
   expect(diagnose([{ ...file, text }]).findings.map((finding) => finding.rule)).not.toContain(rule)
   return text
 }
@@ -161,7 +161,7 @@ describe('a correction keeps', () => {
     const files = (seconds: number): File[] => [
       {
         path: 'keepalived.conf',
-        text: keepalivedConf({ ...sound, instance: [`advert_int ${seconds}`] }),
+        text: keepalivedConf({ ...validKeepalivedParts, instance: [`advert_int ${seconds}`] }),
       },
     ]
 

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { limits } from '../../src/doctor/limits.js'
 import { virtualServer } from './anonymous-files.js'
-import { asJson, directories, doctor } from './folders.js'
-import { keepalivedConf, sound } from './keepalived-files.js'
+import { keepalivedConf, validKeepalivedParts } from './keepalived/configs.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from './run-doctor.js'
 import { sample } from './samples.js'
 
-const createDirectory = directories()
-const diagnoseFiles = (files, ...args: string[]) => asJson(createDirectory(files), '.', ...args)
+const createDirectory = useFileDirectories()
+const diagnoseFiles = (files, ...args: string[]) =>
+  runDoctorAsJson(createDirectory(files), '.', ...args)
 
 const summarize = async (files) =>
   (await diagnoseFiles(files)).findings.map(
@@ -79,7 +80,7 @@ describe('a configuration in another file', () => {
 
   it('is compared with the other balancer on the same page', async () => {
     const block = (priority: number) =>
-      `\`\`\`\n${keepalivedConf({ script: [...sound.script, 'weight -2'] }, priority)}\`\`\`\n`
+      `\`\`\`\n${keepalivedConf({ script: [...validKeepalivedParts.script, 'weight -2'] }, priority)}\`\`\`\n`
 
     const { findings } = await diagnoseFiles({ 'docs/lb.md': block(150) + block(100) })
     expect(findings[0]).toMatchObject({ rule: 'keepalived/weight-too-small', severity: 'error' })
@@ -195,9 +196,9 @@ describe('"No findings"', () => {
       status: 2,
       out: expect.stringMatching(/only its syntax.*--api-backend/),
     })
-    expect((await asJson(directory, '.', '--api-backend', 'cluster')).findings).toMatchObject([
-      { rule: 'haproxy/idle-tiny', severity: 'error' },
-    ])
+    expect(
+      (await runDoctorAsJson(directory, '.', '--api-backend', 'cluster')).findings,
+    ).toMatchObject([{ rule: 'haproxy/idle-tiny', severity: 'error' }])
   })
 
   it('is not printed for the unit of a kubelet that a drop-in completes', async () => {
@@ -259,8 +260,8 @@ describe('an error', () => {
     'needs evidence that %s and %s belong to one cluster: %s',
     async (firstPath, secondPath, severity) => {
       const { findings } = await diagnoseFiles({
-        [firstPath]: keepalivedConf(sound),
-        [secondPath]: keepalivedConf(sound).replace('id 51', 'id 52'),
+        [firstPath]: keepalivedConf(validKeepalivedParts),
+        [secondPath]: keepalivedConf(validKeepalivedParts).replace('id 51', 'id 52'),
       })
 
       expect(findings).toMatchObject([{ rule: 'keepalived/peer-mismatch', severity }])
@@ -313,11 +314,13 @@ describe('settings that are common in guides', () => {
   })
 
   it('a holder that preempts the address', async () => {
-    expect(await listRules(keepalivedConf({ ...sound, instance: ['state MASTER'] }))).toEqual([
-      'keepalived/takes-back',
-    ])
     expect(
-      await listRules(keepalivedConf({ ...sound, instance: ['state BACKUP', 'nopreempt'] })),
+      await listRules(keepalivedConf({ ...validKeepalivedParts, instance: ['state MASTER'] })),
+    ).toEqual(['keepalived/takes-back'])
+    expect(
+      await listRules(
+        keepalivedConf({ ...validKeepalivedParts, instance: ['state BACKUP', 'nopreempt'] }),
+      ),
     ).toEqual([])
   })
 

@@ -34,7 +34,7 @@ export const diagnose = (hosts: Files | Record<string, Files>, ignore: string[] 
   )
 
 /** Each finding as `SEVERITY RULE [HOST:]LINE`. */
-export const found = (hosts: Files | Record<string, Files>): string[] =>
+export const summarizeDiagnosis = (hosts: Files | Record<string, Files>): string[] =>
   diagnose(hosts).findings.map(
     ({ severity, rule, host, at }) => `${severity} ${rule} ${host ? `${host}:` : ''}${at?.line}`,
   )

@@ -2,10 +2,10 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { testCache } from '../in-use/images.js'
-import { directories, doctor } from './folders.js'
+import { doctor, useFileDirectories } from './run-doctor.js'
 import { sample } from './samples.js'
 
-const createDirectory = directories()
+const createDirectory = useFileDirectories()
 
 /** The OASIS schema, taken from a Microsoft package. */
 const schemas = await testCache.produce('sarif-schema-2.1.0', async (out) => {

@@ -7,7 +7,7 @@ import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { summarizeReport } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
-import { FakeEnvironment, type Script } from './support/fake-environment.js'
+import { FakeEnvironment, type FakeFaultEffects } from './support/fake-environment.js'
 
 // Real faults are active for seconds. These tests only cover order, recording and verdicts.
 const quickPace = { holdMs: 350, settleMs: 120 }
@@ -16,8 +16,8 @@ const baseDir = mkdtempSync(join(tmpdir(), 'drill-'))
 afterAll(() => rmSync(baseDir, { recursive: true, force: true }))
 let runs = 0
 
-const noOutage: Script = { outageMs: 0 }
-const outage: Script = { outageMs: Number.POSITIVE_INFINITY }
+const noOutage: FakeFaultEffects = { outageMs: 0 }
+const outage: FakeFaultEffects = { outageMs: Number.POSITIVE_INFINITY }
 
 const drill = (
   environment: FakeEnvironment,

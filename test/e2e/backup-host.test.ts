@@ -14,8 +14,9 @@ const mebibyte = 1024 ** 2
 const content = randomBytes(12 * mebibyte + 7)
 
 async function* streamChunks(fail = false): AsyncGenerator<Uint8Array> {
-  for (let offset = 0; offset < content.length; offset += mebibyte)
+  for (let offset = 0; offset < content.length; offset += mebibyte) {
     yield content.subarray(offset, offset + mebibyte)
+  }
   if (fail) throw new Error('the source ended early')
 }
 

@@ -6,8 +6,8 @@ import { loadClusterFile } from '../../src/config/load.js'
 import { openLab } from '../../src/lab/lab.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { clusters } from './clusters.js'
-import { type Ended, quorate } from './quorate.js'
-import { hostNetwork, tracesOf } from './traces.js'
+import { type CommandExit, quorate } from './quorate.js'
+import { findLabLeftovers, hostNetwork } from './traces.js'
 
 const name = 't-cluster'
 const { state, cwd, write, run, ok, ssh, kubectl } = clusters(name)
@@ -130,7 +130,7 @@ describe('the default cluster', () => {
   })
 
   it('is changed by one operator at a time', async () => {
-    let second: Promise<Ended> | undefined
+    let second: Promise<CommandExit> | undefined
     const first = quorate(['up', file, '-o', 'events'], {
       state,
       cwd,
@@ -241,7 +241,7 @@ describe('the default cluster', () => {
 
   it('is removed completely', async () => {
     await ok(['down', file])
-    expect(tracesOf(name, state)).toEqual([])
+    expect(findLabLeftovers(name, state)).toEqual([])
     expect(hostNetwork()).toBe(before)
     expect((await ok(['machines', file, '-o', 'json'])).out).not.toContain('running')
   })

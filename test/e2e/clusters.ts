@@ -9,9 +9,9 @@ import type { Role } from '../../src/model/cluster.js'
 import type { Event } from '../../src/model/event.js'
 import { kubectlCommand, sshCommand } from './direct.js'
 import { etcdWarnings } from './etcd-warnings.js'
-import { type Ended, quorate, type RunOptions, startProgram } from './quorate.js'
+import { type CommandExit, quorate, type RunOptions, spawnCommand } from './quorate.js'
 import { labState } from './support.js'
-import { tracesOf } from './traces.js'
+import { findLabLeftovers } from './traces.js'
 
 export const machine = (name: string, lastOctet: number, roles: Role[]) => ({
   name,
@@ -43,7 +43,11 @@ export const whenNewCaSigns = (): ((event: Event) => boolean) => {
 
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((check) => check.id)
 
-const expectSuccess = (args: readonly string[], result: Ended, state: string): Ended => {
+const expectSuccess = (
+  args: readonly string[],
+  result: CommandExit,
+  state: string,
+): CommandExit => {
   const output = `${args.join(' ')}\n${result.out}\n${result.err}`
   expect(
     result.exit,
@@ -61,14 +65,19 @@ const expectSuccess = (args: readonly string[], result: Ended, state: string): E
 export const clusters = (...names: string[]) => {
   const { root: state, clean } = labState(...names)
   const cwd = mkdtempSync(join(state, 'files-'))
-  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
+  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<CommandExit> =>
     quorate(args, { state, cwd, ...options }).ended
 
-  const ok = async (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
-    expectSuccess(args, await run(args, options), state)
+  const ok = async (
+    args: readonly string[],
+    options: Partial<RunOptions> = {},
+  ): Promise<CommandExit> => expectSuccess(args, await run(args, options), state)
 
-  const runDirectly = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
-    expectSuccess(args, await startProgram([...command, ...args], { state, cwd }).ended, state)
+  const runDirectly = async (
+    command: readonly string[],
+    args: readonly string[],
+  ): Promise<CommandExit> =>
+    expectSuccess(args, await spawnCommand([...command, ...args], { state, cwd }).ended, state)
 
   afterAll(async () => {
     for (const name of names) await run(['down', name])
@@ -144,17 +153,17 @@ export const clusters = (...names: string[]) => {
       await settled(path)
       return checks
     },
-    kubectl: async (path: string, ...args: string[]): Promise<Ended> =>
+    kubectl: async (path: string, ...args: string[]): Promise<CommandExit> =>
       runDirectly(await kubectlCommand(state, path), args),
     ssh: async (path: string, name: string, script: string): Promise<string> =>
       (await runDirectly(await sshCommand(state, path, name), [script])).out,
     /** Runs a local command in the network of the first cluster. */
-    inNetwork: (argv: readonly string[]): Promise<Ended> =>
-      startProgram(argv, { state, cwd, prefix: buildNsenterPrefix(labPaths(state, names[0])) })
+    inNetwork: (argv: readonly string[]): Promise<CommandExit> =>
+      spawnCommand(argv, { state, cwd, prefix: buildNsenterPrefix(labPaths(state, names[0])) })
         .ended,
     down: async (name: string): Promise<void> => {
       await ok(['down', name])
-      expect(tracesOf(name, state)).toEqual([])
+      expect(findLabLeftovers(name, state)).toEqual([])
     },
   }
 }

@@ -5,8 +5,8 @@ import { expect, it, onTestFinished } from 'vitest'
 import { renderInitialClusterFile } from '../../src/config/init.js'
 import { openLab } from '../../src/lab/lab.js'
 import { packageProgram } from '../../src/package.js'
-import { drawnWith, openPage, startBrowser } from '../dashboard/page/browser.js'
-import { endChild } from '../end-child.js'
+import { listDrawnMachines, openPage, startBrowser } from '../dashboard/page/browser.js'
+import { killChildProcess } from '../kill-child.js'
 import { clusters } from './clusters.js'
 import { machinesOnly } from './support.js'
 
@@ -30,7 +30,7 @@ it('shows how the virtual IP leaves a machine without power, the suggested comma
     },
   )
 
-  onTestFinished(() => endChild(server))
+  onTestFinished(() => killChildProcess(server))
   const [url] = await once(createInterface({ input: server.stdout }), 'line', {
     signal: AbortSignal.timeout(longTimeout.timeout),
   })
@@ -44,11 +44,11 @@ it('shows how the virtual IP leaves a machine without power, the suggested comma
     (await ssh(file, machine, 'ip -o addr')).includes(' 10.99.0.10/')
 
   await expect.poll(readHeadline, longTimeout).toBe(`${name} is redundant`)
-  await expect.poll(() => drawnWith(page, 'data-holds'), longTimeout).toHaveLength(1)
+  await expect.poll(() => listDrawnMachines(page, 'data-holds'), longTimeout).toHaveLength(1)
   expect(await readSpareCounts()).toEqual(['1', '2', '1'])
 
   const [holder, standby] = (await hasAddress('lb-1')) ? ['lb-1', 'lb-2'] : ['lb-2', 'lb-1']
-  expect(await drawnWith(page, 'data-holds')).toEqual([holder])
+  expect(await listDrawnMachines(page, 'data-holds')).toEqual([holder])
 
   const lab = openLab(machinesOnly(name, 0, '10.99.0.0/24'), state)
   onTestFinished(() => lab.fleet.close())
@@ -61,8 +61,8 @@ it('shows how the virtual IP leaves a machine without power, the suggested comma
   )
 
   expect(await hasAddress(standby)).toBe(true)
-  await expect.poll(() => drawnWith(page, 'data-holds'), longTimeout).toEqual([standby])
-  await expect.poll(() => drawnWith(page, 'data-mark=bad'), longTimeout).toEqual([holder])
+  await expect.poll(() => listDrawnMachines(page, 'data-holds'), longTimeout).toEqual([standby])
+  await expect.poll(() => listDrawnMachines(page, 'data-mark=bad'), longTimeout).toEqual([holder])
   await expect.poll(readSpareCounts, longTimeout).toEqual(['0', '2', '1'])
   expect(await readHeadline()).toBe(`${name} serves, but one more failure can stop it`)
 

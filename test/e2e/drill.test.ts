@@ -5,7 +5,7 @@ import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
 import type { Event } from '../../src/model/event.js'
 import { clusters } from './clusters.js'
-import { expectProven } from './proven.js'
+import { expectFaultsVerified } from './verified-faults.js'
 
 const name = 't-drill'
 const { cwd, write, run, ok, ssh, kubectl } = clusters(name)
@@ -51,7 +51,7 @@ describe('a short drill of a real cluster', () => {
     expect([0, 4], result.err).toContain(result.exit)
 
     report = JSON.parse(result.out) as DrillReport
-    expectProven(report, faults)
+    expectFaultsVerified(report, faults)
   })
 
   it('detects a permanent outage', () => {

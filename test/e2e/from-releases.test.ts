@@ -6,8 +6,8 @@ import { ensureBundle, prepareBundle } from '../../src/bundle/ensure.js'
 import { readPins } from '../../src/bundle/pins.js'
 import { rootfsLabel } from '../../src/bundle/rootfs.js'
 import { defaults } from '../../src/config/defaults.js'
-import { mirrorOf } from '../bundle/mirror.js'
-import { releaseServer } from '../bundle/release-server.js'
+import { buildReleaseMirror } from '../bundle/mirror.js'
+import { startReleaseServer } from '../bundle/release-server.js'
 
 const bundleOptions = {
   kubernetesVersion: defaults.kubernetesVersion,
@@ -26,7 +26,7 @@ it('prepares the disks of machines during a download, and continues after its fa
   onTestFinished,
 }) => {
   const original = await ensureBundle(bundleOptions)
-  const { files, pinsDir } = await mirrorOf([original], dir, { isCompressed: false })
+  const { files, pinsDir } = await buildReleaseMirror([original], dir, { isCompressed: false })
   const cache = openCache(join(dir, 'cache'))
 
   const listNames = async (directory: string): Promise<string[]> =>
@@ -51,7 +51,7 @@ it('prepares the disks of machines during a download, and continues after its fa
   const expectEarlyImages = async (): Promise<void> =>
     expect(await listNames('objects')).toEqual(earlyImages)
   let isDamaged = true
-  const server = await releaseServer(files, async ({ method, url = '' }, response) => {
+  const server = await startReleaseServer(files, async ({ method, url = '' }, response) => {
     if (!isDamaged || method !== 'GET' || !url.includes('kubernetes-server')) return false
     await vi.waitFor(expectEarlyImages, 60_000).catch(() => undefined)
     response.end('something else')

@@ -9,7 +9,7 @@ import type { DrillReport } from '../../src/drill/report/drill-report.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { MachineSpec } from '../../src/model/cluster.js'
-import { type Ended, quorate, type RunOptions } from './quorate.js'
+import { type CommandExit, quorate, type RunOptions } from './quorate.js'
 import { labImage, labState } from './support.js'
 
 /**
@@ -93,7 +93,7 @@ const login = () => ({
   knownHostsFile: lab.paths.knownHosts,
 })
 
-const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<Ended> =>
+const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<CommandExit> =>
   quorate(args, {
     state,
     cwd,
@@ -103,7 +103,7 @@ const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<
   }).ended
 
 /** Fails with the output of the command. */
-const ok = async (args: readonly string[]): Promise<Ended> => {
+const ok = async (args: readonly string[]): Promise<CommandExit> => {
   const result = await run(args)
   expect(result.exit, `${args.join(' ')}\n${result.out}${result.err}`).toBe(0)
   return result
@@ -240,7 +240,7 @@ describe('hosts over SSH', () => {
   const runOnSecondComputer = (
     args: readonly string[],
     onEvent?: RunOptions['onEvent'],
-  ): Promise<Ended> =>
+  ): Promise<CommandExit> =>
     quorate(args, {
       ...{
         state: join(cwd, 'state-2'),

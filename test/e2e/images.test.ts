@@ -6,14 +6,14 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { cutPower } from '../../src/lab/container.js'
 import { labPaths } from '../../src/lab/paths.js'
-import { directories, makeImage, otherProcessor } from '../image/images.js'
+import { createTestImage, otherArch, useTempDirectories } from '../image/images.js'
 import { freePort, startRegistry } from '../image/registry.js'
 import { clusters, machine } from './clusters.js'
-import { tracesOf } from './traces.js'
+import { findLabLeftovers } from './traces.js'
 
 const name = 't-images'
 const lab = clusters(name)
-const directory = directories()
+const directory = useTempDirectories()
 const paths = labPaths(lab.state, name)
 
 const file = lab.file(name, {
@@ -80,9 +80,9 @@ const runPod = async (pod: string, image: string, node: string, policy?: string)
 }
 
 it('machines pull through this computer, once for all, and see why a pull fails', async () => {
-  const web = makeImage(directory(), {
+  const web = createTestImage(directory(), {
     program: pauseBinary,
-    processors: [otherProcessor, '386', getLocalArch()],
+    processors: [otherArch, '386', getLocalArch()],
   })
   await registry.push(web.archive, 'web:1')
 
@@ -121,7 +121,7 @@ it('machines pull through this computer, once for all, and see why a pull fails'
 })
 
 it('loaded images reach every node, also one that was off or joins later', async () => {
-  const app = makeImage(directory(), {
+  const app = createTestImage(directory(), {
     program: pauseBinary,
     name: 'app:latest',
     processors: ['386', getLocalArch()],
@@ -170,5 +170,5 @@ it('leaves nothing behind', async () => {
   const { pid } = JSON.parse(readFileSync(join(paths.dir, 'registry.json'), 'utf8'))
   const namespace = readlinkSync(`/proc/${pid}/ns/net`)
   await ok('down')
-  expect(tracesOf(name, lab.state, namespace)).toEqual([])
+  expect(findLabLeftovers(name, lab.state, namespace)).toEqual([])
 })

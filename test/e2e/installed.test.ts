@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
 import { installations, run } from '../package/installations.js'
 import { clusters } from './clusters.js'
-import { tracesOf } from './traces.js'
+import { findLabLeftovers } from './traces.js'
 
 const name = 't-installed'
 const { state, cwd, write } = clusters(name)
@@ -31,5 +31,5 @@ it.each([
   expect(quorate('kubectl', '--file', file, 'get', 'nodes', '--no-headers')).toMatch(/^\S+ +Ready /)
 
   quorate('down', name)
-  expect(tracesOf(name, state)).toEqual([])
+  expect(findLabLeftovers(name, state)).toEqual([])
 })

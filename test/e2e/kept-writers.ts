@@ -103,7 +103,7 @@ const clients = { http1, http2 }
 export const writerNames = Object.keys(clients)
 
 /** The server and the CAs that a kubeconfig has at the time of each connection. */
-export const accessOf = (kubeconfig: string, token: string): Access => {
+export const readKubeconfigAccess = (kubeconfig: string, token: string): Access => {
   const field = (name: string): string =>
     new RegExp(`${name}: (\\S+)`).exec(readFileSync(kubeconfig, 'utf8'))?.[1] ?? ''
 

@@ -3,7 +3,7 @@ import { renderInitialClusterFile } from '../../src/config/init.js'
 import type { Event } from '../../src/model/event.js'
 import { clusters, started } from './clusters.js'
 import { quorate } from './quorate.js'
-import { hostNetwork, tracesOf } from './traces.js'
+import { findLabLeftovers, hostNetwork } from './traces.js'
 
 const name = 't-killed-up'
 const { state, cwd, write, ok, killedAt } = clusters(name)
@@ -57,7 +57,7 @@ describe('a quorate process that is killed', () => {
     await first.ended
     await ok(['down', file])
 
-    expect(tracesOf(name, state)).toEqual([])
+    expect(findLabLeftovers(name, state)).toEqual([])
     expect(hostNetwork()).toBe(before)
   })
 })

@@ -9,7 +9,7 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { openLab } from '../../src/lab/lab.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { makeImage, otherProcessor } from '../image/images.js'
+import { createTestImage, otherArch } from '../image/images.js'
 import { openLaptop } from '../laptop/laptop.js'
 import { machine } from './clusters.js'
 import { labImage, labState, machinesOnly } from './support.js'
@@ -70,7 +70,7 @@ beforeAll(async () => {
 
   const bundle = await ensureBundle({ kubernetesVersion, source: 'auto', emit: () => undefined })
   const [path, kubectl] = [
-    `/dl.k8s.io/${kubernetesVersion}/bin/darwin/${otherProcessor}/kubectl`,
+    `/dl.k8s.io/${kubernetesVersion}/bin/darwin/${otherArch}/kubectl`,
     readFileSync(bundle.binaries.kubectl),
   ]
   const checksum = Buffer.from(createHash('sha512').update(kubectl).digest('hex'))
@@ -192,14 +192,14 @@ it('report has the failure of an exec probe, without the password in its command
 })
 
 it('image load takes the image for the hosts, and not that for this computer', async () => {
-  const { archive, layers } = makeImage(laptop.at('images'), {
+  const { archive, layers } = createTestImage(laptop.at('images'), {
     name: 'example.com/web:1',
-    processors: [otherProcessor, getLocalArch()],
+    processors: [otherArch, getLocalArch()],
   })
   await ok('image', 'load', '--file', 'cluster.yaml', archive)
 
   const content = await sh('cp-2', '/usr/local/bin/ctr --namespace k8s.io content ls -q')
-  expect([getLocalArch(), otherProcessor].map((arch) => content.includes(layers[arch]))).toEqual([
+  expect([getLocalArch(), otherArch].map((arch) => content.includes(layers[arch]))).toEqual([
     true,
     false,
   ])

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
 import { labState } from './support.js'
-import { hostNetwork, tracesOf } from './traces.js'
+import { findLabLeftovers, hostNetwork } from './traces.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-left-'))
 afterAll(() => rmSync(dir, { recursive: true }))
@@ -46,7 +46,7 @@ describe('a test file that creates machines', () => {
       // Its cleanup process is dead too, so the next test cleans up.
       if (failureMode === 'orphaned') await labState().clean()
       await expect
-        .poll(() => [...tracesOf(name, root), ...(existsSync(root) ? [root] : [])], {
+        .poll(() => [...findLabLeftovers(name, root), ...(existsSync(root) ? [root] : [])], {
           timeout: 20_000,
         })
         .toEqual([])

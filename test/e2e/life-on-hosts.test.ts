@@ -6,11 +6,11 @@ import { openLab } from '../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { getJournalPath } from '../../src/operate/state/state.js'
+import { objects } from '../features/addons/support/addons.js'
 import { findHelm } from '../in-use/helm.js'
-import { objects } from '../steps/support/addons.js'
 import { clusters, machine } from './clusters.js'
-import { previewed } from './previewed.js'
-import type { Ended } from './quorate.js'
+import { previewCommand } from './previewed.js'
+import type { CommandExit } from './quorate.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
 /**
@@ -45,12 +45,12 @@ const options = {
   env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
 }
 
-const run = (...args: string[]): Promise<Ended> => operator.run(args, options)
-const ok = (...args: string[]): Promise<Ended> => operator.ok(args, options)
+const run = (...args: string[]): Promise<CommandExit> => operator.run(args, options)
+const ok = (...args: string[]): Promise<CommandExit> => operator.ok(args, options)
 
 /** Also tests that the command does only what its dry run shows. */
-const okAsPreviewed = async (...args: string[]): Promise<Ended> => {
-  const expectAsPreviewed = await previewed(
+const okAsPreviewed = async (...args: string[]): Promise<CommandExit> => {
+  const expectAsPreviewed = await previewCommand(
     getJournalPath(name, 'hosts', operator.state),
     (previewArgs) => run(...previewArgs),
     args,

@@ -105,8 +105,9 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
     sent: 0,
     cut: (mode) => {
       state = mode
-      for (const socket of openSockets)
+      for (const socket of openSockets) {
         mode === 'silent' ? lostSockets.add(socket) : socket.destroy()
+      }
     },
     mend: () => {
       state = 'up'

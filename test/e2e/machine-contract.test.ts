@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { faultOf, machineContract } from '../machine/contract.js'
+import { catchProblemError, machineContract } from '../machine/contract.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
 const cluster = machinesOnly('t-contract', 1)
@@ -55,14 +55,14 @@ install -d -o admin -m 700 /home/admin/.ssh; install -o admin -m 600 /root/.ssh/
   afterAll(() => user?.close())
 
   it('reports that sudo is required', async () => {
-    expect((await faultOf(user.sh('true'))).problem).toMatchObject({
+    expect((await catchProblemError(user.sh('true'))).problem).toMatchObject({
       code: 'Q3009',
       machine: 'm-1',
       data: { user: 'admin' },
     })
-    expect((await faultOf(user.write([{ path: '/etc/x', content: '' }]))).problem.code).toBe(
-      'Q3009',
-    )
+    expect(
+      (await catchProblemError(user.write([{ path: '/etc/x', content: '' }]))).problem.code,
+    ).toBe('Q3009')
   })
 
   it('runs everything with sudo, with unchanged arguments and input', async () => {
@@ -77,9 +77,9 @@ install -d -o admin -m 700 /home/admin/.ssh; install -o admin -m 600 /root/.ssh/
     )
     expect((await user.exec(['printf', '%s|', "a b'c", '$AS', ''])).stdout).toBe("a b'c|$AS||")
     expect((await user.sh('exit 255', { allowFailure: true })).exit).toBe(255)
-    expect((await faultOf(user.sh('sleep 12.34567', { timeoutMs: 300 }))).problem.code).toBe(
-      'Q3002',
-    )
+    expect(
+      (await catchProblemError(user.sh('sleep 12.34567', { timeoutMs: 300 }))).problem.code,
+    ).toBe('Q3002')
     expect((await user.sh("ps -eo args | grep -c '^sleep 12.34567' || true")).stdout).toBe('0\n')
   })
 })

@@ -13,9 +13,14 @@ import { removeLab } from '../../src/lab/remove.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { ProblemError } from '../../src/model/problem.js'
-import { faultOf } from '../machine/contract.js'
+import { catchProblemError } from '../machine/contract.js'
 import { labImage, labState, machinesOnly } from './support.js'
-import { hostAddresses, hostNetwork, processesNaming, tracesOf } from './traces.js'
+import {
+  findLabLeftovers,
+  findProcessesByCommandLine,
+  hostAddresses,
+  hostNetwork,
+} from './traces.js'
 
 const three = machinesOnly('t-three', 3)
 const twin = machinesOnly('t-twin', 1)
@@ -36,7 +41,7 @@ const up = async (cluster: Cluster): Promise<Lab> => {
 }
 
 const countLaunchers = (cluster: Cluster, machine: string): number =>
-  processesNaming(`--machine=${containerName(cluster.name, machine)}`).length
+  findProcessesByCommandLine(`--machine=${containerName(cluster.name, machine)}`).length
 
 beforeAll(async () => {
   state = labState(...allClusters.map((cluster) => cluster.name))
@@ -160,13 +165,13 @@ describe('three machines', () => {
     socket.destroy()
     await machine.sh('systemctl stop t-answer')
 
-    const refused = await faultOf(
+    const refused = await catchProblemError(
       lab.fleet.dial(address, three.endpoint.port, { timeoutMs: 30_000 }),
     )
     expect(refused.problem).toMatchObject({ code: 'Q3010', data: { reason: 'connection refused' } })
-    expect((await faultOf(lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 300 }))).problem.code).toBe(
-      'Q3010',
-    )
+    expect(
+      (await catchProblemError(lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 300 }))).problem.code,
+    ).toBe('Q3010')
     await expect(
       lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 9000, signal: AbortSignal.timeout(200) }),
     ).rejects.toThrow(/timeout/)
@@ -233,13 +238,13 @@ describe('three machines', () => {
 
   it('are removed completely, including a frozen one', async () => {
     const namespace = await readNamespaceId(`/run/netns/${lab.paths.namespace}`)
-    expect(tracesOf(three.name, state.root, namespace)).not.toEqual([])
+    expect(findLabLeftovers(three.name, state.root, namespace)).not.toEqual([])
 
     await lab.freeze('m-1')
     expect(await removeLab(three.name, state.root)).toEqual(['m-1', 'm-2', 'm-3'])
 
     await lab.fleet.close()
-    expect(tracesOf(three.name, state.root, namespace)).toEqual([])
+    expect(findLabLeftovers(three.name, state.root, namespace)).toEqual([])
     expect(hostNetwork()).toBe(before)
     expect(await removeLab(three.name, state.root)).toEqual([])
   })
@@ -258,7 +263,7 @@ describe('the removal of a lab', () => {
     expect(await removeLab(twin.name, state.root)).toEqual(['m-1'])
 
     await lab.fleet.close()
-    expect(tracesOf(twin.name, state.root)).toEqual([])
+    expect(findLabLeftovers(twin.name, state.root)).toEqual([])
   })
 
   it('removes all other parts if one cannot be removed, and that one the next time', async () => {
@@ -279,7 +284,7 @@ describe('the removal of a lab', () => {
 
     await runProcess(['chattr', '-i', immutableFile])
     expect(await removeLab(removed.name, state.root)).toEqual(['m-1'])
-    expect(tracesOf(removed.name, state.root)).toEqual([])
+    expect(findLabLeftovers(removed.name, state.root)).toEqual([])
   })
 })
 
@@ -327,7 +332,7 @@ describe('a lab whose process is killed', () => {
     await lab.fleet.close()
     const namespace = await readNamespaceId(`/run/netns/${lab.paths.namespace}`)
     await removeLab(killed.name, state.root)
-    expect(tracesOf(killed.name, state.root, namespace)).toEqual([])
+    expect(findLabLeftovers(killed.name, state.root, namespace)).toEqual([])
   })
 
   it('is removed completely without completing it first', async () => {
@@ -338,7 +343,7 @@ describe('a lab whose process is killed', () => {
     await removeLab(killed.name, state.root)
     await sleep(500)
 
-    expect(tracesOf(killed.name, state.root, namespace)).toEqual([])
+    expect(findLabLeftovers(killed.name, state.root, namespace)).toEqual([])
   })
 })
 
@@ -348,7 +353,7 @@ describe('errors', () => {
     await runProcess(['ip', 'netns', 'add', namespace])
     try {
       const lab = openLab(foreign, state.root)
-      expect((await faultOf(lab.prepare())).problem).toMatchObject({
+      expect((await catchProblemError(lab.prepare())).problem).toMatchObject({
         code: 'Q3504',
         data: { namespace },
       })
@@ -359,16 +364,16 @@ describe('errors', () => {
       await runProcess(['ip', 'netns', 'delete', namespace])
     }
 
-    expect(tracesOf(foreign.name, state.root)).toEqual([])
+    expect(findLabLeftovers(foreign.name, state.root)).toEqual([])
   })
 
   it('a subnet that this computer uses itself is reported, and nothing is changed', async () => {
     const lab = openLab(machinesOnly('t-foreign', 1, '127.0.0.0/24'), state.root)
-    expect((await faultOf(lab.prepare())).problem).toMatchObject({
+    expect((await catchProblemError(lab.prepare())).problem).toMatchObject({
       code: 'Q3506',
       data: { subnet: '127.0.0.0/24', interface: 'lo' },
     })
-    expect(tracesOf('t-foreign', state.root)).toEqual([])
+    expect(findLabLeftovers('t-foreign', state.root)).toEqual([])
   })
 
   it('an image that does not boot is reported with the console output', async () => {
@@ -378,7 +383,7 @@ describe('errors', () => {
     const empty = join(state.root, 'empty')
     await runProcess(['mkdir', '-p', `${empty}/etc`, `${empty}/usr`, `${empty}/containerd`])
 
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       lab.boot('m-1', {
         rootfs: empty,
         layer: image.layer,
@@ -391,7 +396,7 @@ describe('errors', () => {
     expect(String(problem.data.console)).not.toBe('')
 
     await removeLab(broken.name, state.root)
-    expect(tracesOf(broken.name, state.root)).toEqual([])
+    expect(findLabLeftovers(broken.name, state.root)).toEqual([])
   })
 })
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { packageFile } from '../../src/package.js'
 
-export const janitorProgram = packageFile('test/e2e/janitor.mjs')
+export const janitorScript = packageFile('test/e2e/janitor.mjs')
 const record = 'janitor.json'
 
 export const recordJanitor = (root: string, pid: number | undefined, labs: string[]): void =>
@@ -30,7 +30,7 @@ export const removeOrphans = (rootPrefix: string): void => {
     const { pid, labs } = JSON.parse(readOrEmpty(join(root, record)) || '{}')
     if (!labs || readOrEmpty(`/proc/${pid}/cmdline`).includes(root)) continue
 
-    spawnSync(process.execPath, [janitorProgram, root, ...labs], {
+    spawnSync(process.execPath, [janitorScript, root, ...labs], {
       stdio: ['ignore', 'ignore', 'inherit'],
     })
   }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 import type { Event } from '../../src/model/event.js'
 import { listPlannedSteps } from '../../src/model/plan.js'
-import type { Ended } from './quorate.js'
+import type { CommandExit } from './quorate.js'
 
 /** The events of all commands in a journal. A kill can leave a line incomplete. */
 export const journalEvents = (journal: string): Event[] =>
@@ -20,9 +20,9 @@ export const journalEvents = (journal: string): Event[] =>
  * Runs a command with --dry-run. Call the returned function after the real command: it asserts that
  * only steps which the preview showed as pending have changed anything.
  */
-export const previewed = async (
+export const previewCommand = async (
   journal: string,
-  run: (args: string[]) => Promise<Ended>,
+  run: (args: string[]) => Promise<CommandExit>,
   args: readonly string[],
 ): Promise<() => void> => {
   const earlierEventCount = journalEvents(journal).length

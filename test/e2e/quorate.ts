@@ -5,23 +5,23 @@ import { packageProgram } from '../../src/package.js'
 
 const main = packageProgram('cli/main')
 
-export interface Ended {
+export interface CommandExit {
   exit: number
   out: string
   err: string
   ms: number
 }
 
-export interface Running {
+export interface StartedCommand {
   pid: number
-  ended: Promise<Ended>
+  ended: Promise<CommandExit>
 }
 
 export interface RunOptions {
   state: string
   cwd: string
   /** With `--output events`: called for each event. */
-  onEvent?: (event: Event, running: Running) => void
+  onEvent?: (event: Event, running: StartedCommand) => void
   limitMs?: number
   /** A prefix for the command, for example to run it in a network namespace. */
   prefix?: readonly string[]
@@ -32,10 +32,10 @@ export interface RunOptions {
 /**
  * Runs a command in a separate directory. It is killed after the time limit (default 15 minutes).
  */
-export const startProgram = (
+export const spawnCommand = (
   argv: readonly string[],
   { state, cwd, onEvent, limitMs = 900_000, prefix = [], env: extraEnv = {} }: RunOptions,
-): Running => {
+): StartedCommand => {
   const startedMs = performance.now()
   const env = { ...process.env, QUORATE_STATE: state, NO_COLOR: '1', ...extraEnv }
   const [command = '', ...args] = [...prefix, ...argv]
@@ -46,7 +46,7 @@ export const startProgram = (
     err += chunk.toString('utf8')
   })
 
-  const running: Running = {
+  const running: StartedCommand = {
     pid: child.pid ?? 0,
     ended: new Promise((resolve) => {
       const timer = setTimeout(() => child.kill('SIGKILL'), limitMs)
@@ -77,5 +77,5 @@ export const startProgram = (
 }
 
 /** Runs the command like a user. */
-export const quorate = (args: readonly string[], options: RunOptions): Running =>
-  startProgram([process.execPath, main, ...args], options)
+export const quorate = (args: readonly string[], options: RunOptions): StartedCommand =>
+  spawnCommand([process.execPath, main, ...args], options)

@@ -4,7 +4,7 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import type { LabImage } from '../../src/lab/image.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { janitorProgram, recordJanitor, removeOrphans } from './orphans.js'
+import { janitorScript, recordJanitor, removeOrphans } from './orphans.js'
 
 /** A cluster with machines m-1, m-2 ... at .11, .12 ... of a /24, for tests of machines only. */
 export const machinesOnly = (name: string, count: number, subnet = '10.97.5.0/24'): Cluster => {
@@ -53,7 +53,7 @@ export const labState = (...labs: string[]): { root: string; clean: () => Promis
   removeOrphans(rootPrefix)
 
   const root = mkdtempSync(rootPrefix)
-  const janitor = spawn(process.execPath, [janitorProgram, root, ...labs], {
+  const janitor = spawn(process.execPath, [janitorScript, root, ...labs], {
     stdio: ['pipe', 'ignore', 'inherit'],
     detached: true,
   })

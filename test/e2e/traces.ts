@@ -13,7 +13,7 @@ const readOr = <T>(read: () => T, fallback: T): T => {
 }
 
 /** Ids of processes whose command line contains a text. */
-export const processesNaming = (text: string): number[] =>
+export const findProcessesByCommandLine = (text: string): number[] =>
   readdirSync('/proc')
     .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== process.pid)
     .filter((pid) =>
@@ -36,11 +36,15 @@ const findDirectories = (dir: string, name: string, depth: number): string[] =>
  * Everything that a lab left on this computer. Ignores the cleanup process of the tests, whose
  * command line contains the name of the lab.
  */
-export const tracesOf = (cluster: string, stateRoot: string, namespace?: string): string[] => {
+export const findLabLeftovers = (
+  cluster: string,
+  stateRoot: string,
+  namespace?: string,
+): string[] => {
   const paths = labPaths(stateRoot, cluster)
   const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n')
   return [
-    ...processesNaming(`${paths.dir}/`).map((pid) => `process ${pid}`),
+    ...findProcessesByCommandLine(`${paths.dir}/`).map((pid) => `process ${pid}`),
     ...readdirSync('/proc')
       .filter(
         (pid) =>

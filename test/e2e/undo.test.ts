@@ -9,7 +9,7 @@ import { undoOpenFaults } from '../../src/drill/faults/undo-open-faults.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { readBootId } from '../../src/machine/boot-id.js'
 import { labImage, labState, machinesOnly } from './support.js'
-import { processesNaming } from './traces.js'
+import { findProcessesByCommandLine } from './traces.js'
 
 const cluster = machinesOnly('t-undo', 3, '10.97.11.0/24')
 
@@ -103,7 +103,7 @@ const expectFaultsReverted = async (before: readonly (string | undefined)[]): Pr
   })
   expect(await readLeftovers(isolatedMachine)).toBe('')
   expect(await listFaultRecordPaths(lab.paths)).toEqual([])
-  expect(processesNaming(`${lab.paths.dir}/faults/`)).toEqual([])
+  expect(findProcessesByCommandLine(`${lab.paths.dir}/faults/`)).toEqual([])
 }
 
 it('faults revert themselves on time and completely if quorate is killed', async () => {
@@ -116,8 +116,9 @@ it('faults revert themselves on time and completely if quorate is killed', async
     if (
       (await listFaultRecordPaths(lab.paths)).length === 0 &&
       (await readLeftovers(isolatedMachine)) === ''
-    )
+    ) {
       break
+    }
     await sleep(300)
   }
 

@@ -8,7 +8,7 @@ import type { Term } from '../../src/elect/lock.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { CuttableProxy } from './support/cuttable-proxy.js'
 import { ElectorProcess } from './support/elector-process.js'
-import { isAlive } from './support/family.js'
+import { isAlive } from './support/processes.js'
 
 const binary = etcdBinary()
 

@@ -10,7 +10,7 @@ import { findOrphanPids, killOrphans } from '../../src/elect/orphans.js'
 import { hasPidExited } from '../../src/elect/processes.js'
 import '../compile.js'
 import { neverMs } from '../never.js'
-import { isAlive, signal } from './support/family.js'
+import { isAlive, signal } from './support/processes.js'
 
 /** Deadlines in this many milliseconds. */
 const buildDeadlines = (termMs: number, killMs = termMs + 300) => {

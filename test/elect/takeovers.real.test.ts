@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { CuttableProxy } from './support/cuttable-proxy.js'
-import { isAlive } from './support/family.js'
-import { type Fault, Stage } from './support/stage.js'
-import { expectNeverTwo } from './support/verdict.js'
+import { ElectorGroup, type Fault } from './support/elector-group.js'
+import { isAlive } from './support/processes.js'
+import { expectSingleHolder } from './support/verdict.js'
 
 const binary = etcdBinary()
 const electorIndexes = [0, 1, 2]
@@ -28,7 +28,7 @@ const rounds = 5
 
 describe.skipIf(!binary)('takeovers over a real etcd', () => {
   let etcd: EtcdCluster
-  let group: Stage
+  let group: ElectorGroup
   const proxies: CuttableProxy[][] = []
 
   beforeAll(async () => {
@@ -48,7 +48,7 @@ describe.skipIf(!binary)('takeovers over a real etcd', () => {
       )
     }
 
-    group = new Stage(
+    group = new ElectorGroup(
       (index) => [
         ...['--lock', 'takeovers', '--ttl', '2s', '--stop-timeout', '100ms'],
         ...[
@@ -82,6 +82,6 @@ describe.skipIf(!binary)('takeovers over a real etcd', () => {
     for (let i = 0; i < rounds; i++) for (const fault of round) await group.takeover(fault)
     expect(group.takeovers.length).toBeGreaterThanOrEqual(50)
 
-    console.info(expectNeverTwo(group))
+    console.info(expectSingleHolder(group))
   })
 })

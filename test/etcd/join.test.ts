@@ -9,17 +9,16 @@ import { buildJoinParameters } from '../../src/etcd/join.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import { renderEtcdConfig } from '../../src/render/etcd.js'
-import { clusterOf, machineOf } from './support/model.js'
+import { etcdClusterSpec, etcdMachine } from './support/model.js'
 
 describe('a joining member', () => {
-  const cluster = clusterOf(1, 2, 3)
+  const cluster = etcdClusterSpec(1, 2, 3)
   const joinConfig = parse(
-    buildJoinParameters(cluster, machineOf(3), getTiming(cluster)).join_config ?? '',
+    buildJoinParameters(cluster, etcdMachine(3), getTiming(cluster)).join_config ?? '',
   ) as Record<string, unknown>
-  const finalConfig = parse(renderEtcdConfig(cluster, machineOf(3), getTiming(cluster))) as Record<
-    string,
-    unknown
-  >
+  const finalConfig = parse(
+    renderEtcdConfig(cluster, etcdMachine(3), getTiming(cluster)),
+  ) as Record<string, unknown>
 
   it('has its final settings: with a smaller quota, it would stop the writes of the whole cluster', () => {
     const differingKeys = Object.keys(finalConfig).filter(

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { findMachineMember, readMemberList } from '../../src/etcd/members.js'
 import { prepareToStopMember } from '../../src/etcd/stop.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
-import { HostCluster, hostOf } from './support/host-cluster.js'
+import { HostCluster, loopbackHost } from './support/host-cluster.js'
 import { Writers } from './support/writer.js'
 
 const binary = etcdBinary()
@@ -51,7 +51,7 @@ describe.skipIf(!binary)('the leader of real members', () => {
     const storedKeys = new Set((await vi.waitFor(readKeys, 120_000)).kvs.map((kv) => kv.key))
     expect(acknowledged.filter((key) => !storedKeys.has(key))).toEqual([])
     expect(
-      findMachineMember((await readMemberList(hosts.ctx))?.members ?? [], hostOf(1)),
+      findMachineMember((await readMemberList(hosts.ctx))?.members ?? [], loopbackHost(1)),
     ).toBeDefined()
   })
 })

@@ -6,12 +6,12 @@ import { findStaleMembers } from '../../src/etcd/members.js'
 import { addLearner, promoteLearner, removeMember } from '../../src/etcd/membership.js'
 import { prepareToStopMember } from '../../src/etcd/stop.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { clusterOf, MemberModel, machineOf } from './support/model.js'
+import { etcdClusterSpec, etcdMachine, MemberModel } from './support/model.js'
 
 it('a new member has more time to copy a larger store', async () => {
   const joinSlowly = (dbSizeBytes) => {
     const model = Object.assign(new MemberModel(1, 2, 3), { dbSizeBytes, copiedAtMs: 900_000 })
-    return joinMember(model.access(clusterOf(1, 2, 3, 4)), machineOf(4))
+    return joinMember(model.access(etcdClusterSpec(1, 2, 3, 4)), etcdMachine(4))
   }
 
   await expect(joinSlowly(2e6)).rejects.toMatchObject({
@@ -23,18 +23,18 @@ it('a new member has more time to copy a larger store', async () => {
 describe('a dead member of three', () => {
   it('is removed first if its data is lost, and replaced by a new one', async () => {
     const model = new MemberModel(1, 2, 3)
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     model.stop('m3')
     model.data.delete('m3')
 
-    await expect(joinMember(access, machineOf(3))).rejects.toMatchObject({
+    await expect(joinMember(access, etcdMachine(3))).rejects.toMatchObject({
       problem: { code: 'Q4015' },
     })
     expect(model.done).toEqual([])
 
-    await joinMember(access, machineOf(3), { dataLost: true })
+    await joinMember(access, etcdMachine(3), { dataLost: true })
     model.start('m3')
-    await promoteLearner(access, machineOf(3))
+    await promoteLearner(access, etcdMachine(3))
     expect(model.done).toEqual(['remove m3', 'add m3', 'promote m3'])
   })
 
@@ -42,7 +42,7 @@ describe('a dead member of three', () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
 
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     const clock: Clock = {
       nowMs: () => model.nowMs,
       sleep: async (ms) => {
@@ -51,7 +51,7 @@ describe('a dead member of three', () => {
       },
     }
 
-    await joinMember({ ...access, clock }, machineOf(3), { dataLost: true })
+    await joinMember({ ...access, clock }, etcdMachine(3), { dataLost: true })
 
     expect(model.done).toEqual([])
   })
@@ -60,7 +60,7 @@ describe('a dead member of three', () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
 
-    await addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))
+    await addLearner(model.access(etcdClusterSpec(1, 2, 4)), etcdMachine(4))
 
     expect(model.done).toEqual(['remove m3', 'add m4'])
   })
@@ -70,7 +70,7 @@ describe('a dead member of three', () => {
     model.stop('m3')
 
     await expect(
-      addLearner(model.access(clusterOf(1, 2, 3, 4)), machineOf(4)),
+      addLearner(model.access(etcdClusterSpec(1, 2, 3, 4)), etcdMachine(4)),
     ).rejects.toMatchObject({
       problem: { code: 'Q4021', data: { reason: expect.stringContaining('unhealthy cluster') } },
     })
@@ -81,7 +81,9 @@ describe('a dead member of three', () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m2')
 
-    await expect(addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))).rejects.toMatchObject({
+    await expect(
+      addLearner(model.access(etcdClusterSpec(1, 2, 4)), etcdMachine(4)),
+    ).rejects.toMatchObject({
       problem: { code: 'Q4021' },
     })
     expect(model.done).toEqual([])
@@ -91,12 +93,12 @@ describe('a dead member of three', () => {
 describe('a learner that an interrupted join left', () => {
   it('is removed for a new machine if it is no longer in the file, even while it runs', async () => {
     const model = new MemberModel(1, 2, 3)
-    const previousAccess = model.access(clusterOf(1, 2, 3, 4, 5))
-    await addLearner(previousAccess, machineOf(4))
+    const previousAccess = model.access(etcdClusterSpec(1, 2, 3, 4, 5))
+    await addLearner(previousAccess, etcdMachine(4))
     model.data.set('m4', model.at('m4')?.id ?? '')
     model.start('m4')
 
-    await addLearner(model.access(clusterOf(1, 2, 3, 5, 6)), machineOf(5))
+    await addLearner(model.access(etcdClusterSpec(1, 2, 3, 5, 6)), etcdMachine(5))
 
     expect(model.done).toEqual(['add m4', 'remove m4', 'add m5'])
   })
@@ -146,7 +148,7 @@ describe('membership', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(anyCommand, { minLength: 1, maxLength: 10 }), async (commands) => {
         const model = new MemberModel(1, 2, 3)
-        let cluster = clusterOf(1, 2, 3)
+        let cluster = etcdClusterSpec(1, 2, 3)
         for (const command of commands) {
           const name = command.kind === 'file' ? '' : `m${command.on}`
           if (command.kind === 'kill') {
@@ -162,7 +164,7 @@ describe('membership', () => {
             const hadQuorum = model.hasQuorum
 
             const runCommand = async (): Promise<void> => {
-              if (command.kind === 'file') cluster = clusterOf(...command.names)
+              if (command.kind === 'file') cluster = etcdClusterSpec(...command.names)
               if (command.kind !== 'restart') return applyFile(model, cluster, name)
 
               await prepareToStopMember(model.access(cluster), name)
@@ -170,8 +172,9 @@ describe('membership', () => {
               model.stop(name)
 
               // A single member has no others.
-              if (hadQuorum && isVoter && model.voters.length > 1)
+              if (hadQuorum && isVoter && model.voters.length > 1) {
                 expect(model.hasQuorum).toBe(true)
+              }
               model.start(name)
             }
 

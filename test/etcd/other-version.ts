@@ -22,9 +22,9 @@ export const withEtcd = async (minor: '3.5' | '3.7'): Promise<void> => {
       `Version: ${minor}.`,
     ))
   describe('client', () => import('../client/etcd.real.test.js'))
-  describe('recovery', () => import('./recover.real.test.js'))
+  describe('recovery', () => import('../operate/commands/recover.real.test.js'))
   describe('space', () => import('./reclaim.real.test.js'))
-  describe('maintenance', () => import('./upkeep.real.test.js'))
+  describe('maintenance', () => import('./maintenance.real.test.js'))
 
   describe('members', () => import('./members.real.test.js'))
   describe('restore', () => import('../backup/restore.real.test.js'))

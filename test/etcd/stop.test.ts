@@ -4,7 +4,7 @@ import type { MemberClient } from '../../src/etcd/access.js'
 import { transferEtcdLeadership } from '../../src/etcd/leader.js'
 import { prepareToStopAfterApiServer, prepareToStopMember } from '../../src/etcd/stop.js'
 import { quorumSize } from '../../src/model/cluster.js'
-import { clusterOf, MemberModel } from './support/model.js'
+import { etcdClusterSpec, MemberModel } from './support/model.js'
 
 const getErrorCode = (work: Promise<unknown>): Promise<string | undefined> =>
   work.then(
@@ -30,7 +30,9 @@ describe('before a member is stopped', () => {
           ).length
           const mayStop = size === 1 || otherVotersUp >= quorumSize(size)
           expect(
-            await getErrorCode(prepareToStopMember(model.access(clusterOf(...numbers)), machine)),
+            await getErrorCode(
+              prepareToStopMember(model.access(etcdClusterSpec(...numbers)), machine),
+            ),
           ).toBe(mayStop ? undefined : 'Q4020')
 
           if (!mayStop || size === 1) return
@@ -46,7 +48,7 @@ describe('before a member is stopped', () => {
 
   it('its leadership is transferred if it is the leader', async () => {
     const model = new MemberModel(1, 2, 3)
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
 
     await prepareToStopMember(access, 'm2')
     expect(model.done).toEqual([])
@@ -82,7 +84,7 @@ describe('before a member is stopped', () => {
     'after its API server, the transfer is left to etcd only where that is safe: %s',
     async (_, roles, injectFault, expectedChanges) => {
       const model = new MemberModel(1, 2, 3, 4, 5)
-      const cluster = clusterOf(1, 2, 3, 4, 5)
+      const cluster = etcdClusterSpec(1, 2, 3, 4, 5)
       const access = model.access({
         ...cluster,
         machines: cluster.machines.map((machine) => ({ ...machine, roles })),
@@ -99,7 +101,7 @@ describe('before a member is stopped', () => {
     const model = new MemberModel(1, 2, 3)
     model.member('m3').raftIndex = 200
 
-    await transferEtcdLeadership(model.access(clusterOf(1, 2, 3)), model.member('m1'))
+    await transferEtcdLeadership(model.access(etcdClusterSpec(1, 2, 3)), model.member('m1'))
 
     expect(model.done).toEqual(['lead m3'])
   })
@@ -108,7 +110,7 @@ describe('before a member is stopped', () => {
     const model = new MemberModel(1, 2, 3)
     model.member('m2').raftIndex = 200
 
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     for (const { client } of access.etcd) {
       const { status } = client
       client.status = async () => ({
@@ -124,7 +126,7 @@ describe('before a member is stopped', () => {
 
   it('its leadership is transferred even if it misses the first request', async () => {
     const model = new MemberModel(1, 2, 3)
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     const client = access.etcd[0]?.client as MemberClient
     const { status } = client
     client.status = async () => {
@@ -139,7 +141,7 @@ describe('before a member is stopped', () => {
 
   it('the next follower is tried if one rejects the leadership, and the leader is not stopped without a transfer', async () => {
     const model = new MemberModel(1, 2, 3)
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     const client = access.etcd[0]?.client as { moveLeader: (id: string) => Promise<void> }
     const { moveLeader } = client
     const transferTargets: string[] = []
@@ -168,7 +170,7 @@ describe('before a member is stopped', () => {
 
   it('members that are no longer in the file count for the quorum', async () => {
     const model = new MemberModel(1, 2, 3)
-    const access = model.access(clusterOf(1))
+    const access = model.access(etcdClusterSpec(1))
 
     await prepareToStopMember(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
@@ -179,7 +181,7 @@ describe('before a member is stopped', () => {
 
   it('it waits for a joining member; a learner may stop at any time', async () => {
     const model = new MemberModel(1, 2)
-    const access = model.access(clusterOf(1, 2, 3))
+    const access = model.access(etcdClusterSpec(1, 2, 3))
     const learner = model.add('https://10.0.0.3:2380')
     await prepareToStopMember(access, 'm3')
 
@@ -206,9 +208,9 @@ describe('before a member is stopped', () => {
     const model = new MemberModel(1, 2, 3)
     for (const machine of ['m1', 'm2']) model.stop(machine)
 
-    await prepareToStopMember(model.access(clusterOf(1, 2, 3)), 'w1')
+    await prepareToStopMember(model.access(etcdClusterSpec(1, 2, 3)), 'w1')
     await prepareToStopMember(
-      { ...model.access(clusterOf(1, 2, 3)), inService: async () => false },
+      { ...model.access(etcdClusterSpec(1, 2, 3)), inService: async () => false },
       'm3',
     )
   })

@@ -3,16 +3,16 @@ import { join } from 'node:path'
 import { vi } from 'vitest'
 import { until } from '../../src/base/until.js'
 import { runProcess } from '../../src/machine/process.js'
-import { kubernetesOfConda } from '../conda.js'
+import { ensureCondaKubernetes } from '../conda.js'
 import { findHelm } from '../in-use/helm.js'
-import { endpointPortOf, hasKubeProxy } from './habits.js'
+import { getEndpointPort, hasKubeProxy } from './habits.js'
 import type { Hosts } from './hosts.js'
-import { ownersFile } from './programs.js'
+import { readUserFile } from './machine-images.js'
 
 /** The machines are containers, with fewer CPUs and kernel modules than kubeadm requires. */
-export const anyway = '--ignore-preflight-errors=all'
+export const ignorePreflightErrors = '--ignore-preflight-errors=all'
 
-export const put = (
+export const writeHostFiles = (
   { lab }: Hosts,
   machine: string,
   files: Record<string, string>,
@@ -23,13 +23,16 @@ export const put = (
 
 const setUpBalancer = async (cluster: Hosts, name: string): Promise<void> => {
   const [state, priority] = name.endsWith('-1') ? ['MASTER', '101'] : ['BACKUP', '100']
-  const haproxy = ownersFile('haproxy.cfg').replace('*:6443', `*:${endpointPortOf(cluster.habits)}`)
-  const keepalived = ownersFile('keepalived.conf')
+  const haproxy = readUserFile('haproxy.cfg').replace(
+    '*:6443',
+    `*:${getEndpointPort(cluster.habits)}`,
+  )
+  const keepalived = readUserFile('keepalived.conf')
     .replace('STATE', state)
     .replace('PRIORITY', priority)
 
   if (cluster.habits.entry !== 'static pods') {
-    await put(cluster, name, {
+    await writeHostFiles(cluster, name, {
       '/etc/haproxy/haproxy.cfg': haproxy,
       '/etc/keepalived/keepalived.conf': keepalived,
     })
@@ -38,8 +41,8 @@ const setUpBalancer = async (cluster: Hosts, name: string): Promise<void> => {
     return
   }
 
-  const [haproxyPod = '', keepalivedPod = ''] = ownersFile('balancer-pods.yaml').split('---\n')
-  await put(cluster, name, {
+  const [haproxyPod = '', keepalivedPod = ''] = readUserFile('balancer-pods.yaml').split('---\n')
+  await writeHostFiles(cluster, name, {
     '/etc/haproxy/haproxy.cfg': haproxy
       .replace(/^ +(log|chroot|user|group|daemon)\b.*\n/gm, '')
       .replace('inter 10s', 'inter 2s'),
@@ -55,19 +58,21 @@ export const setUpNode = async (cluster: Hosts, name: string): Promise<void> => 
   const { containerd, cgroupDriver, workerKubelet } = cluster.habits
   if (workerKubelet && name === 'w-1') {
     await copyFile(
-      join(await kubernetesOfConda(workerKubelet), 'kubelet'),
+      join(await ensureCondaKubernetes(workerKubelet), 'kubelet'),
       join(cluster.lab.paths.machine(name).root, 'usr/bin/kubelet'),
     )
   }
 
-  await put(cluster, name, {
-    '/etc/containerd/config.toml': ownersFile(containerd ? 'containerd-1.toml' : 'containerd.toml')
+  await writeHostFiles(cluster, name, {
+    '/etc/containerd/config.toml': readUserFile(
+      containerd ? 'containerd-1.toml' : 'containerd.toml',
+    )
       .replace('TAG', cluster.release.tags.pause)
       .replace('SystemdCgroup = false', `SystemdCgroup = ${cgroupDriver === 'systemd'}`),
     '/etc/default/kubelet': 'KUBELET_EXTRA_ARGS=\n',
     '/etc/sysctl.d/k8s.conf': 'net.ipv4.ip_forward = 1\n',
     ...(name.startsWith('cp-')
-      ? { '/etc/kubernetes/audit-policy.yaml': ownersFile('audit-policy.yaml') }
+      ? { '/etc/kubernetes/audit-policy.yaml': readUserFile('audit-policy.yaml') }
       : {}),
   })
 
@@ -81,11 +86,11 @@ const listBalancers = ({ hosts, habits }: Hosts): string[] =>
 
 /** The objects of the network plugin. */
 const renderNetworkManifest = async ({ habits }: Hosts): Promise<string> => {
-  if (!habits.plugin) return ownersFile('network.yaml')
+  if (!habits.plugin) return readUserFile('network.yaml')
 
   const { name, namespace, path, values } = habits.plugin.chart
   const overrides =
-    name === 'cilium' ? { k8sServicePort: endpointPortOf(habits) } : { podCidr: '192.168.0.0/16' }
+    name === 'cilium' ? { k8sServicePort: getEndpointPort(habits) } : { podCidr: '192.168.0.0/16' }
   const stdin = JSON.stringify({ ...values, ...overrides })
 
   return (
@@ -151,7 +156,7 @@ export const startShop = async (cluster: Hosts): Promise<void> => {
   const waitForObject = (args: string) =>
     vi.waitFor(() => cluster.kubectl(`get ${args}`), { timeout: 120_000, interval: 500 })
 
-  await put(cluster, 'cp-1', { '/root/shop.yaml': ownersFile('shop.yaml') })
+  await writeHostFiles(cluster, 'cp-1', { '/root/shop.yaml': readUserFile('shop.yaml') })
   // `kubeadm join` returns when the kubelet has its certificate, which is before it registers.
   await waitForObject('node/w-1')
   await cluster.kubectl('label node w-1 shop.example/tier=front')
@@ -174,8 +179,8 @@ export const buildWithKubeadm = async (cluster: Hosts): Promise<void> => {
 
   const isSingle = listBalancers(cluster).length === 0
   const { version, settings } = cluster.release
-  await put(cluster, 'cp-1', {
-    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml')
+  await writeHostFiles(cluster, 'cp-1', {
+    '/root/kubeadm.yaml': readUserFile('kubeadm.yaml')
       .replace(
         'VERSION',
         [
@@ -184,7 +189,7 @@ export const buildWithKubeadm = async (cluster: Hosts): Promise<void> => {
           ...(hasKubeProxy(cluster.habits) ? [] : ['proxy: { disabled: true }']),
         ].join('\n'),
       )
-      .replace('10.99.0.10:6443', `10.99.0.10:${endpointPortOf(cluster.habits)}`)
+      .replace('10.99.0.10:6443', `10.99.0.10:${getEndpointPort(cluster.habits)}`)
       .replace('cgroupfs', cluster.habits.cgroupDriver ?? '$&')
       .replace(/^controlPlaneEndpoint.*\n/m, isSingle ? '' : '$&'),
     '/root/network.yaml': await renderNetworkManifest(cluster),
@@ -193,7 +198,7 @@ export const buildWithKubeadm = async (cluster: Hosts): Promise<void> => {
   const [initOutput] = await Promise.all([
     cluster.sh(
       'cp-1',
-      `kubeadm init --config /root/kubeadm.yaml ${isSingle ? '' : '--upload-certs'} ${anyway}`,
+      `kubeadm init --config /root/kubeadm.yaml ${isSingle ? '' : '--upload-certs'} ${ignorePreflightErrors}`,
     ),
     ...listBalancers(cluster).map((name) => setUpBalancer(cluster, name)),
   ])
@@ -212,9 +217,14 @@ export const buildWithKubeadm = async (cluster: Hosts): Promise<void> => {
   await cluster.kubectl('apply -f /root/network.yaml')
 
   const joinControlPlanes = async (): Promise<void> => {
-    for (const name of nodes.slice(1, -1)) await cluster.sh(name, `${joinCommands[0]} ${anyway}`)
+    for (const name of nodes.slice(1, -1)) {
+      await cluster.sh(name, `${joinCommands[0]} ${ignorePreflightErrors}`)
+    }
   }
 
-  await Promise.all([joinControlPlanes(), cluster.sh('w-1', `${joinCommands.at(-1)} ${anyway}`)])
+  await Promise.all([
+    joinControlPlanes(),
+    cluster.sh('w-1', `${joinCommands.at(-1)} ${ignorePreflightErrors}`),
+  ])
   await startShop(cluster)
 }

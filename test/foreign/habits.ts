@@ -17,5 +17,5 @@ export interface Habits {
   workerKubelet?: string
 }
 
-export const endpointPortOf = ({ entry }: Habits): number => (entry ? 8443 : 6443)
+export const getEndpointPort = ({ entry }: Habits): number => (entry ? 8443 : 6443)
 export const hasKubeProxy = ({ plugin }: Habits): boolean => plugin?.name !== 'cilium'

@@ -7,7 +7,7 @@ import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { MachineSpec, Role } from '../../src/model/cluster.js'
 import { machinesOnly } from '../e2e/support.js'
 import type { Habits } from './habits.js'
-import { machineImages, sudoPackage } from './programs.js'
+import { ensureMachineImages, ensureSudoPackage } from './machine-images.js'
 import type { Release } from './releases.js'
 
 export const virtualIp = '10.99.0.10'
@@ -55,7 +55,7 @@ export const openHosts = (
     (await lab.fleet.machine(machine).sh(`set -e\n${script}`, { timeoutMs: 300_000 })).stdout
 
   const boot = async (): Promise<void> => {
-    const images = await machineImages(release, habits)
+    const images = await ensureMachineImages(release, habits)
     await lab.prepare(undefined, { pulls: false })
 
     const aliases = hosts
@@ -85,7 +85,7 @@ export const openHosts = (
   /** Replaces a host with a plain Debian one. */
   const reinstall = async (machine: string): Promise<void> => {
     await lab.remove(machine)
-    await lab.boot(machine, (await machineImages(release, habits)).spare)
+    await lab.boot(machine, (await ensureMachineImages(release, habits)).spare)
     await sh(machine, 'rm -r /var/lib/quorate')
     await addUser(machine)
   }
@@ -94,7 +94,10 @@ export const openHosts = (
     const { user } = habits
     if (!user) return
 
-    await copyFile(await sudoPackage(), join(lab.paths.machine(machine).root, 'root/sudo.deb'))
+    await copyFile(
+      await ensureSudoPackage(),
+      join(lab.paths.machine(machine).root, 'root/sudo.deb'),
+    )
     await sh(
       machine,
       `dpkg -i /root/sudo.deb; useradd -m -p '*' -s /bin/bash ${user}; echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/${user}
@@ -104,7 +107,7 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
 
   /** A container that reboots just exits. This starts it again while `work` runs. */
   const withRestarts = async <T>(work: Promise<T>): Promise<T> => {
-    const images = await machineImages(release, habits)
+    const images = await ensureMachineImages(release, habits)
     const completion = work.then(Boolean, Boolean).then(() => true)
     while (!(await Promise.race([completion, sleep(500, false)]))) {
       for (const { name, kind } of hosts) {

@@ -1,8 +1,8 @@
 import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { anyway, put, setUpNode, startShop } from './build.js'
+import { ignorePreflightErrors, setUpNode, startShop, writeHostFiles } from './build.js'
 import type { Host, Hosts } from './hosts.js'
-import { ownersFile } from './programs.js'
+import { readUserFile } from './machine-images.js'
 
 const ssl = '/etc/ssl/etcd/ssl'
 
@@ -97,7 +97,7 @@ export const buildLikeKubespray = async (cluster: Hosts): Promise<void> => {
         join(await cluster.release.etcd(), 'etcd'),
         join(cluster.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'),
       )
-      await put(cluster, host.name, {
+      await writeHostFiles(cluster, host.name, {
         ...renderEtcdFiles(host, controlPlanes),
         '/root/ssl': archive,
       })
@@ -108,16 +108,16 @@ export const buildLikeKubespray = async (cluster: Hosts): Promise<void> => {
     }),
   )
 
-  const clusterConfig = ownersFile('kubespray.yaml')
+  const clusterConfig = readUserFile('kubespray.yaml')
     .replace('VERSION', cluster.release.version)
     .replace('COREDNS', cluster.release.tags.coredns)
-  await put(cluster, 'cp-1', {
-    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, clusterConfig),
+  await writeHostFiles(cluster, 'cp-1', {
+    '/root/kubeadm.yaml': readUserFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, clusterConfig),
   })
 
   const initOutput = await cluster.sh(
     'cp-1',
-    `kubeadm init --config /root/kubeadm.yaml --upload-certs ${anyway}`,
+    `kubeadm init --config /root/kubeadm.yaml --upload-certs ${ignorePreflightErrors}`,
   )
   const joinCommands = initOutput.replaceAll('\\\n', ' ').match(/kubeadm join .*/g) ?? []
 
@@ -125,16 +125,16 @@ export const buildLikeKubespray = async (cluster: Hosts): Promise<void> => {
   await cluster.kubectl(
     `-n kube-system get configmap kube-proxy -o yaml | ${toLoopback} | kubectl replace -f -`,
   )
-  await put(cluster, 'w-1', {
+  await writeHostFiles(cluster, 'w-1', {
     '/etc/nginx/nginx.conf': renderNginxConfig(controlPlanes),
-    '/etc/kubernetes/manifests/nginx-proxy.yml': ownersFile('nginx-proxy.yaml'),
+    '/etc/kubernetes/manifests/nginx-proxy.yml': readUserFile('nginx-proxy.yaml'),
   })
 
   for (const host of cluster.hosts) {
     if (host.name !== 'cp-1') {
       await cluster.sh(
         host.name,
-        `${joinCommands.at(controlPlanes.includes(host) ? 0 : -1)} ${anyway}`,
+        `${joinCommands.at(controlPlanes.includes(host) ? 0 : -1)} ${ignorePreflightErrors}`,
       )
     }
     await cluster.sh(
@@ -144,7 +144,7 @@ export const buildLikeKubespray = async (cluster: Hosts): Promise<void> => {
     )
   }
 
-  await put(cluster, 'cp-1', { '/root/network.yaml': ownersFile('network.yaml') })
+  await writeHostFiles(cluster, 'cp-1', { '/root/network.yaml': readUserFile('network.yaml') })
   await cluster.kubectl('apply -f /root/network.yaml')
   await cluster.kubectl('-n kube-system delete pods -l k8s-app=kube-proxy')
   await startShop(cluster)

@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { afterAll, expect, vi } from 'vitest'
 import { optionalPartNames } from '../../src/bundle/bundle-spec.js'
 import type { Event } from '../../src/model/event.js'
-import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
+import { type CommandExit, quorate, type RunOptions } from '../e2e/quorate.js'
 import { labState } from '../e2e/support.js'
 import type { Habits } from './habits.js'
 import { openHosts, type Shape } from './hosts.js'
 import { bundled, type Release, unpinned } from './releases.js'
 import { startCluster } from './saved.js'
 
-export const patience = { timeout: 180_000, interval: 1000 }
+export const waitOptions = { timeout: 180_000, interval: 1000 }
 
 /**
  * A cluster that kubeadm built, and its user's computer, for a test file. Call `start` first.
@@ -30,7 +30,7 @@ export const ownersCluster = (
     await clean()
   })
 
-  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<Ended> =>
+  const run = (args: readonly string[], options: Partial<RunOptions> = {}): Promise<CommandExit> =>
     quorate(args, { state: join(cwd, 'state'), cwd, prefix: cluster.prefix, ...options }).ended
 
   /** Runs quorate and returns its output. Fails unless it exits with this status. */
@@ -116,7 +116,7 @@ export const ownersCluster = (
 
       await vi.waitFor(
         () => cluster.sh(name, 'grep -q pods/till/log /var/log/kubernetes/*audit*.log'),
-        patience,
+        waitOptions,
       )
     }
   }
@@ -138,7 +138,7 @@ export const ownersCluster = (
     await provide(release)
     await startCluster(cluster)
     before = await readInvariants()
-    await vi.waitFor(expectUndisturbed, patience)
+    await vi.waitFor(expectUndisturbed, waitOptions)
   }
 
   return { ...cluster, cwd, provide, start, run, ends, ok, killedAt, expectUndisturbed }

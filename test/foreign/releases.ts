@@ -3,8 +3,8 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { getComponentImage } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
 import { pauseImage } from '../../src/render/containerd.js'
-import { kubernetesOfConda } from '../conda.js'
-import { etcdOf } from '../go-programs.js'
+import { ensureCondaKubernetes } from '../conda.js'
+import { ensureEtcdBinaries } from '../go-binaries.js'
 
 /** The Kubernetes release that the user has installed. */
 export interface Release {
@@ -24,7 +24,7 @@ const unpinnedVersion = '1.34.3'
 /** conda-forge's build of a version that quorate does not pin. */
 export const unpinned: Release = {
   version: `v${unpinnedVersion}`,
-  programs: () => kubernetesOfConda(unpinnedVersion),
+  programs: () => ensureCondaKubernetes(unpinnedVersion),
   tags: { etcd: '3.6.5-0', coredns: 'v1.12.1', pause: '3.10.1' },
   settings: [],
 }
@@ -57,16 +57,16 @@ export const bundled: Release = {
 /** The bundled release with the etcd that its kubeadm chooses. */
 export const withDefaultEtcd: Release = {
   ...bundled,
-  etcd: () => etcdOf('3.7.0'),
+  etcd: () => ensureEtcdBinaries('3.7.0'),
   tags: { ...tags, etcd: '3.7.0-0' },
   settings: [`dns: { imageTag: ${tags.coredns} }`],
 }
 
 /** conda-forge's build of an old version, with the etcd of its time. */
-export const ofPast = (version: string): Release => ({
+export const getPastRelease = (version: string): Release => ({
   version: `v${version}`,
-  programs: () => kubernetesOfConda(version),
-  etcd: () => etcdOf('3.5.21'),
+  programs: () => ensureCondaKubernetes(version),
+  etcd: () => ensureEtcdBinaries('3.5.21'),
   tags: { ...tags, etcd: '3.5.21-0', pause: '3.10' },
   settings: ['etcd: { local: { imageTag: 3.5.21-0 } }', `dns: { imageTag: ${tags.coredns} }`],
 })

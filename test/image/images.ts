@@ -13,16 +13,16 @@ import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 export const run = async (command: string, ...args: string[]) =>
   (await promisify(execFile)(command, args)).stdout
 
-export const otherProcessor = getLocalArch() === 'amd64' ? 'arm64' : 'amd64'
+export const otherArch = getLocalArch() === 'amd64' ? 'arm64' : 'amd64'
 
 /** Returns a function that creates directories. They are deleted after the tests of the file. */
-export const directories = (parent = tmpdir()) => {
+export const useTempDirectories = (parent = tmpdir()) => {
   const root = mkdtempSync(join(parent, 'quorate-images-'))
   afterAll(() => rmSync(root, { recursive: true, force: true }))
   return () => mkdtempSync(join(root, 'f'))
 }
 
-export const tarOf = (files: Record<string, Buffer | string>) =>
+export const buildTarArchive = (files: Record<string, Buffer | string>) =>
   Buffer.concat([
     ...Object.entries(files).flatMap(([path, content]) => {
       const bytes = Buffer.from(content)
@@ -41,7 +41,7 @@ interface ImageOptions {
 }
 
 /** Writes an OCI archive of a new image with a compressed layer. */
-export const makeImage = (
+export const createTestImage = (
   directory: string,
   { name, processors = [getLocalArch()], program }: ImageOptions = {},
 ) => {
@@ -59,7 +59,7 @@ export const makeImage = (
 
   const layers: Record<string, string> = {}
   const manifests = processors.map((architecture) => {
-    const plain = tarOf({
+    const plain = buildTarArchive({
       id: randomUUID(),
       ...(program ? { program: readFileSync(program) } : {}),
     })
@@ -92,6 +92,6 @@ export const makeImage = (
   mkdirSync(directory, { recursive: true })
 
   const archive = join(directory, `${randomUUID()}.tar`)
-  writeFileSync(archive, tarOf(files))
+  writeFileSync(archive, buildTarArchive(files))
   return { archive, digest: String(top.digest), layer: layers[getLocalArch()] ?? '', layers, files }
 }

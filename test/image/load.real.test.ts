@@ -7,10 +7,10 @@ import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { quorate } from '../e2e/quorate.js'
-import { directories, makeImage, otherProcessor, run, tarOf } from './images.js'
+import { buildTarArchive, createTestImage, otherArch, run, useTempDirectories } from './images.js'
 import { freePort, startRegistry } from './registry.js'
 
-const newDirectory = directories()
+const newDirectory = useTempDirectories()
 const registry = await startRegistry(newDirectory())
 afterAll(registry.stop)
 
@@ -55,7 +55,7 @@ const dockerArchive = async (name: string) => {
   await run(
     'skopeo',
     'copy',
-    `oci-archive:${makeImage(newDirectory()).archive}`,
+    `oci-archive:${createTestImage(newDirectory()).archive}`,
     `docker-archive:${path}:${name}`,
   )
 
@@ -64,9 +64,9 @@ const dockerArchive = async (name: string) => {
 
 describe('image load reads', () => {
   it('an OCI archive with several platforms, and keeps only the one for the machines', async () => {
-    const { archive, digest, layers } = makeImage(cwd, {
+    const { archive, digest, layers } = createTestImage(cwd, {
       name: 'example.com/web:1',
-      processors: [otherProcessor, getLocalArch()],
+      processors: [otherArch, getLocalArch()],
     })
 
     expect(await json('load', archive)).toMatchObject({
@@ -90,7 +90,7 @@ describe('image load reads', () => {
   })
 
   it('a Docker archive with compressed layers and two names', async () => {
-    const layer = tarOf({ file: 'text' })
+    const layer = buildTarArchive({ file: 'text' })
     const config = JSON.stringify({
       os: 'linux',
       architecture: getLocalArch(),
@@ -101,12 +101,15 @@ describe('image load reads', () => {
       { Config: 'config', RepoTags: ['a:1', 'b:1'], Layers: ['layer.tar.gz'] },
     ])
     const archive = (content: Buffer) =>
-      file('web.tar', tarOf({ config, 'layer.tar.gz': gzipSync(content), 'manifest.json': list }))
+      file(
+        'web.tar',
+        buildTarArchive({ config, 'layer.tar.gz': gzipSync(content), 'manifest.json': list }),
+      )
 
     expect((await image('load', archive(layer), '-o', 'name')).out).toBe(
       'docker.io/library/a:1\ndocker.io/library/b:1\n',
     )
-    expect((await image('load', archive(tarOf({ file: 'other' })))).err).toContain(
+    expect((await image('load', archive(buildTarArchive({ file: 'other' })))).err).toContain(
       'layer 1 is missing or damaged',
     )
   })
@@ -115,7 +118,7 @@ describe('image load reads', () => {
     const podman = (...args: string[]) =>
       run('env', ...Object.entries(env).map((entry) => entry.join('=')), 'podman', ...args)
 
-    await podman('import', file('root.tar', tarOf({ file: 'text' })), 'localhost/built:1')
+    await podman('import', file('root.tar', buildTarArchive({ file: 'text' })), 'localhost/built:1')
     expect((await json('load', 'built:1')).images).toMatchObject([
       { name: 'docker.io/library/built:1' },
     ])
@@ -125,8 +128,8 @@ describe('image load reads', () => {
   })
 
   it('an image of a registry, whose cache can be pruned without losing it', async () => {
-    const { archive, digest, layer } = makeImage(cwd, {
-      processors: [otherProcessor, getLocalArch()],
+    const { archive, digest, layer } = createTestImage(cwd, {
+      processors: [otherArch, getLocalArch()],
     })
     await registry.push(archive, 'web:1')
 
@@ -145,7 +148,7 @@ describe('image load reads', () => {
 })
 
 describe('image load gives one message, and stores nothing, for', () => {
-  const createValidImage = () => makeImage(cwd, { name: 'web:1' })
+  const createValidImage = () => createTestImage(cwd, { name: 'web:1' })
   const corruptAfter = (bytes: Buffer, text: string) =>
     bytes.fill(1, bytes.indexOf(text) + 20, bytes.indexOf(text) + 24)
 
@@ -158,7 +161,7 @@ describe('image load gives one message, and stores nothing, for', () => {
     ['a text file', () => file('web.tar', 'text\n'.repeat(200)), 'not a tar archive'],
     [
       'a file system',
-      () => file('web.tar', tarOf({ 'bin/sh': '' })),
+      () => file('web.tar', buildTarArchive({ 'bin/sh': '' })),
       'neither index.json nor manifest.json',
     ],
     [
@@ -188,26 +191,30 @@ describe('image load gives one message, and stores nothing, for', () => {
     ],
     [
       'a path as a digest',
-      () => file('web.tar', tarOf({ 'index.json': '{"manifests":[{"digest":"../x","size":1}]}' })),
+      () =>
+        file(
+          'web.tar',
+          buildTarArchive({ 'index.json': '{"manifests":[{"digest":"../x","size":1}]}' }),
+        ),
       'unknown format',
     ],
-    ['an archive without a name', () => makeImage(cwd).archive, 'Q2503'],
+    ['an archive without a name', () => createTestImage(cwd).archive, 'Q2503'],
     [
       'an archive with only a tag',
-      () => makeImage(cwd, { name: 'latest' }).archive,
+      () => createTestImage(cwd, { name: 'latest' }).archive,
       '--name web:1.0',
     ],
     [
       'another architecture',
-      () => makeImage(cwd, { name: 'web:1', processors: [otherProcessor] }).archive,
-      `is for linux/${otherProcessor}, but`,
+      () => createTestImage(cwd, { name: 'web:1', processors: [otherArch] }).archive,
+      `is for linux/${otherArch}, but`,
     ],
     [
       'other architectures',
-      () => makeImage(cwd, { name: 'web:1', processors: ['s390x', 'riscv64'] }).archive,
+      () => createTestImage(cwd, { name: 'web:1', processors: ['s390x', 'riscv64'] }).archive,
       'linux/s390x, linux/riscv64',
     ],
-    ['an image of the cluster', () => makeImage(cwd, { name: pauseImage }).archive, 'Q2507'],
+    ['an image of the cluster', () => createTestImage(cwd, { name: pauseImage }).archive, 'Q2507'],
     [
       'an unreachable registry',
       async () => `localhost:${await freePort()}/web`,
@@ -234,11 +241,11 @@ describe('image load gives one message, and stores nothing, for', () => {
 })
 
 it('image load leaves out the images of the cluster, unless they get another name', async () => {
-  const pause = makeImage(cwd, { name: pauseImage }).archive
+  const pause = createTestImage(cwd, { name: pauseImage }).archive
   const { out, err } = await image(
     'load',
     pause,
-    makeImage(cwd, { name: 'web:1' }).archive,
+    createTestImage(cwd, { name: 'web:1' }).archive,
     '-o',
     'name',
   )
@@ -250,7 +257,10 @@ it('image load leaves out the images of the cluster, unless they get another nam
 })
 
 it('the files of a replaced or removed image are deleted', async () => {
-  const [first, second] = [makeImage(cwd, { name: 'web:1' }), makeImage(cwd, { name: 'web:1' })]
+  const [first, second] = [
+    createTestImage(cwd, { name: 'web:1' }),
+    createTestImage(cwd, { name: 'web:1' }),
+  ]
   await json('load', first.archive)
   await json('load', second.archive)
   expect([first.layer, second.layer].map((layer) => listStoredBlobs().includes(layer))).toEqual([

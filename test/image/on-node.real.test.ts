@@ -5,12 +5,12 @@ import { addLoadedImages } from '../../src/image/loaded.js'
 import { renderLoadedImagesScript } from '../../src/image/on-node.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { withImageArchive } from '../../src/image/write-archive.js'
-import { mayUnshare, runInside } from '../real/inside.js'
-import { findPrograms } from '../real/programs.js'
-import { directories, makeImage, run } from './images.js'
+import { findRealBinaries } from '../real/binaries.js'
+import { mayUnshare, runInSandbox } from '../real/inside.js'
+import { createTestImage, run, useTempDirectories } from './images.js'
 
-const newDirectory = directories()
-const { root, bin } = await findPrograms()
+const newDirectory = useTempDirectories()
+const { root, bin } = await findRealBinaries()
 
 /** What a node receives for an archive of the user, as base64. */
 const buildNodeArchive = async (archive: string, name: string) => {
@@ -35,12 +35,14 @@ it.skipIf(!mayUnshare() || !bin)(
   'a node whose containerd has never run imports, pins and deletes images',
   async () => {
     // containerd on amd64 would also look for 386.
-    const multiArch = makeImage(newDirectory(), { processors: ['386', 's390x', getLocalArch()] })
+    const multiArch = createTestImage(newDirectory(), {
+      processors: ['386', 's390x', getLocalArch()],
+    })
     const dockerArchive = `${newDirectory()}/saved.tar`
     await run(
       'skopeo',
       'copy',
-      `oci-archive:${makeImage(newDirectory()).archive}`,
+      `oci-archive:${createTestImage(newDirectory()).archive}`,
       `docker-archive:${dockerArchive}:db:1`,
     )
 
@@ -71,7 +73,7 @@ it.skipIf(!mayUnshare() || !bin)(
     const steps = `mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd
 for step in 1 2 3; do base64 -d /$step.tar > /run/$step.tar; done
 for step in 1 2 3 4 5; do sh /$step || exit; done; find /run -name "*.tar"`
-    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], {
+    const { exit, output } = await runInSandbox(root, files, ['/bin/sh', '-c', steps], {
       programs: bin ?? '',
     })
 

@@ -6,12 +6,12 @@ import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { buildImageStoreAccess } from '../../src/steps/loaded-images.js'
 import { released } from '../features/takeover/clusters.js'
-import { directories, makeImage } from './images.js'
+import { createTestImage, useTempDirectories } from './images.js'
 
-const newDirectory = directories()
+const newDirectory = useTempDirectories()
 const [store, scratch] = [newDirectory(), newDirectory()]
 const name = 'example.com/web:1'
-const { archive, digest } = makeImage(newDirectory())
+const { archive, digest } = createTestImage(newDirectory())
 const entries = await readImageArchive(archive, scratch)
 
 await addLoadedImages(

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { makeImage, run } from './images.js'
+import { createTestImage, run } from './images.js'
 import { startRegistry } from './registry.js'
 
 /** With characters that are special in URLs, TOML, units and shells. */
@@ -12,7 +12,7 @@ export const login = { username: 'robot$ci', password: `p@ss:"wörd"'%h$HOME\\#/
  */
 export const privateRegistry = async (directory: string, subjects: string, images: string[]) => {
   const pathTo = (name: string) => join(directory, name)
-  const image = makeImage(directory)
+  const image = createTestImage(directory)
   const anonymousRegistry = await startRegistry(directory)
 
   try {

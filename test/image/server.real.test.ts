@@ -19,10 +19,10 @@ import { openPuller } from '../../src/image/pull.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { createImageServer } from '../../src/image/server.js'
 import { mayUnshare } from '../real/inside.js'
-import { directories, makeImage, otherProcessor, run } from './images.js'
+import { createTestImage, otherArch, run, useTempDirectories } from './images.js'
 import { freePort, serve, startRegistry } from './registry.js'
 
-const newDirectory = directories()
+const newDirectory = useTempDirectories()
 const plainRegistry = await startRegistry(newDirectory())
 afterAll(plainRegistry.stop)
 
@@ -96,14 +96,14 @@ const startServer = async ({
 }
 
 const pushImage = async (tag: string, architectures?: string[], registry = plainRegistry) => {
-  const image = makeImage(newDirectory(), architectures ? { processors: architectures } : {})
+  const image = createTestImage(newDirectory(), architectures ? { processors: architectures } : {})
   await registry.push(image.archive, `web:${tag}`)
   return image
 }
 
 describe('a pull', () => {
   it('keeps the digest with a skopeo that has no --preserve-digests', async () => {
-    const [bin, image] = [newDirectory(), makeImage(newDirectory())]
+    const [bin, image] = [newDirectory(), createTestImage(newDirectory())]
     const name = `docker://${plainRegistry.host}/web:old`
     await run(
       'skopeo',
@@ -127,7 +127,7 @@ describe('a pull', () => {
   it('downloads the layers of one platform once for all machines, and keeps the digest of the index', async () => {
     const [server, image] = await Promise.all([
       startServer(),
-      pushImage('multi', [otherProcessor, getLocalArch()]),
+      pushImage('multi', [otherArch, getLocalArch()]),
     ])
     const versions = ['multi', 'multi', 'multi', image.digest, image.digest]
 
@@ -139,7 +139,7 @@ describe('a pull', () => {
 
   it('keeps the digest of a manifest in the format of Docker', async () => {
     await plainRegistry.push(
-      makeImage(newDirectory(), { processors: [otherProcessor, getLocalArch()] }).archive,
+      createTestImage(newDirectory(), { processors: [otherArch, getLocalArch()] }).archive,
       'web:docker',
       '--format=v2s2',
     )
@@ -223,7 +223,7 @@ describe('a pull', () => {
       newDirectory(),
       await pushImage('loaded'),
     ]
-    const loadedImage = makeImage(newDirectory(), { processors: [otherProcessor, getLocalArch()] })
+    const loadedImage = createTestImage(newDirectory(), { processors: [otherArch, getLocalArch()] })
     const [entry] = await readImageArchive(loadedImage.archive, scratch)
 
     await addLoadedImages(
@@ -244,7 +244,7 @@ describe('the cache', () => {
 
     const [first, image] = [
       await startServer(),
-      await pushImage('1', [otherProcessor, getLocalArch()], registry),
+      await pushImage('1', [otherArch, getLocalArch()], registry),
     ]
     await first.pull(registry.host, '1')
 
@@ -283,17 +283,14 @@ describe('the cache', () => {
 })
 
 describe('the cause of a failure is in the status line', () => {
-  it.each([[[otherProcessor]], [[otherProcessor, 'riscv64']]])(
-    'an image for %s',
-    async (architectures) => {
-      await pushImage(`other-${architectures.length}`, architectures)
-      expect(
-        await (await startServer()).pull(plainRegistry.host, `other-${architectures.length}`),
-      ).toBe(
-        `403 the image is for ${architectures.map((arch) => `linux/${arch}`).join(', ')}, but the machines need linux/${getLocalArch()}`,
-      )
-    },
-  )
+  it.each([[[otherArch]], [[otherArch, 'riscv64']]])('an image for %s', async (architectures) => {
+    await pushImage(`other-${architectures.length}`, architectures)
+    expect(
+      await (await startServer()).pull(plainRegistry.host, `other-${architectures.length}`),
+    ).toBe(
+      `403 the image is for ${architectures.map((arch) => `linux/${arch}`).join(', ')}, but the machines need linux/${getLocalArch()}`,
+    )
+  })
 
   it('a damaged layer in the registry', async () => {
     const data = newDirectory()
@@ -383,7 +380,7 @@ describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async
   })
 
   afterAll(registry.stop)
-  const image = makeImage(newDirectory())
+  const image = createTestImage(newDirectory())
   await registry.push(image.archive, 'web:1', '--dest-creds=ada:secret')
 
   const host = `registry.test:${registry.port}`

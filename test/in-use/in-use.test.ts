@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { quickFaults } from '../../src/drill/faults/table.js'
 import { packageFile } from '../../src/package.js'
-import { expectProven } from '../e2e/proven.js'
 import { quorate } from '../e2e/quorate.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 import { freePort } from '../image/registry.js'
 import { clusterInUse, probes } from './shop.js'
 
@@ -89,7 +89,7 @@ describe('a cluster with an application', () => {
 
   it('survives the quick drill, and the application keeps responding', async () => {
     const report = await drill('--quick')
-    expectProven(
+    expectFaultsVerified(
       report,
       quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
     )
@@ -103,7 +103,7 @@ describe('a cluster with an application', () => {
 
   it('reports why the database fails when zone c loses power, and loses no row', async () => {
     const report = await drill('--only', 'zone-power', '--zone', 'c')
-    expectProven(report, ['zone-power'])
+    expectFaultsVerified(report, ['zone-power'])
 
     const [web, db] = report.faults.find(({ id }) => id === 'zone-power').applications
     expect(web.verdict, web.says).toBe('pass')

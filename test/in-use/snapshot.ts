@@ -29,7 +29,7 @@ const renderDeclaredState = ({
  * The objects of every kind that the cluster has, without their status. `kubectl` returns the
  * output of that command.
  */
-export const objectsOf = async (
+export const snapshotObjects = async (
   kubectl: (...args: string[]) => Promise<string>,
 ): Promise<Snapshot> => {
   const kinds = (await kubectl('api-resources', '--verbs=list', '-o', 'name'))
@@ -45,7 +45,7 @@ export const objectsOf = async (
 }
 
 /** Describes each change that is not allowed, with its diff. */
-export const changesOutside = (
+export const listUnexpectedChanges = (
   isAllowed: (name: string) => boolean,
   before: Snapshot,
   after: Snapshot,
@@ -69,5 +69,5 @@ export const addonRecords =
   /^Secret (kube-system\/quorate-addons-(manifests|charts)|extras\/sh\.helm\.release\.v1\.till\.v\d+)$/
 
 /** Whether an object is one that quorate declares for itself, and not one of the user. */
-export const isOfQuorate = (name: string): boolean =>
+export const isQuorateObject = (name: string): boolean =>
   /^(Node|ClusterRole|ClusterRoleBinding) |^\w+ (kube|quorate)-system\//.test(name)

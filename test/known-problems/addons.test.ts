@@ -4,9 +4,9 @@ import { beforeAll, expect, it } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, machine } from '../e2e/clusters.js'
+import { objects } from '../features/addons/support/addons.js'
 import { findHelm } from '../in-use/helm.js'
-import { objects } from '../steps/support/addons.js'
-import { deployment, documents, patience } from './support.js'
+import { deployment, toYamlDocuments, waitOptions } from './support.js'
 
 const name = 't-known-addons'
 const lab = clusters(name)
@@ -19,7 +19,7 @@ const fileWith = (addons = {}, overrides = {}): string =>
 const file = fileWith()
 
 const manifest = (...content: object[]) => ({
-  manifests: [lab.write('objects', documents(...content))],
+  manifests: [lab.write('objects', toYamlDocuments(...content))],
 })
 
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
@@ -38,7 +38,7 @@ it('an older manifest replaces a newer one, as the plan shows', async () => {
 
 it('the password that a chart has generated is deleted with the chart, unless helm is told to keep it', async () => {
   mkdirSync(join(lab.cwd, 'db/templates'), { recursive: true })
-  lab.write('db/Chart', documents({ apiVersion: 'v2', name: 'db', version: '1.0.0' }))
+  lab.write('db/Chart', toYamlDocuments({ apiVersion: 'v2', name: 'db', version: '1.0.0' }))
 
   const secret = (name: string, annotations = {}) => ({
     ...objects.secret('{{ randAlphaNum 8 }}'),
@@ -47,7 +47,7 @@ it('the password that a chart has generated is deleted with the chart, unless he
 
   lab.write(
     'db/templates/logins',
-    documents(secret('lost'), secret('kept', { 'helm.sh/resource-policy': 'keep' })),
+    toYamlDocuments(secret('lost'), secret('kept', { 'helm.sh/resource-policy': 'keep' })),
   )
   const listSecrets = () =>
     kubectl('get', 'secret', 'lost', 'kept', '--ignore-not-found', '-o', 'name')
@@ -82,8 +82,8 @@ it('a Job that has deleted itself unseen runs again when its events have expired
   )
 
   await kubectl('label', 'node', 'cp-1', 'seed=now')
-  await expect.poll(listCompletions, patience).not.toBe('')
-  await expect.poll(() => kubectl('get', 'jobs', '-o', 'name'), patience).toBe('')
+  await expect.poll(listCompletions, waitOptions).not.toBe('')
+  await expect.poll(() => kubectl('get', 'jobs', '-o', 'name'), waitOptions).toBe('')
 
   await kubectl('delete', 'events', '--all')
   await up(fileWith(manifest(job)))

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { clusters, machine } from '../e2e/clusters.js'
-import { patience } from './support.js'
+import { waitOptions } from './support.js'
 
 const name = 't-known-debian'
 const lab = clusters(name)
@@ -23,10 +23,13 @@ it("kube-proxy fails beside a set that the host's nft has written with type, and
   await lab.ok(['up', file])
   await startWith('type ipv4_addr')
   await expect
-    .poll(() => ssh('cat /var/log/pods/*kube-proxy*/*/*.log | cut -c 1-300 | tail -n 20'), patience)
+    .poll(
+      () => ssh('cat /var/log/pods/*kube-proxy*/*/*.log | cut -c 1-300 | tail -n 20'),
+      waitOptions,
+    )
     .toContain('segmentation fault')
   expect(await queryService()).toBe('')
 
   await startWith('typeof ip saddr')
-  await expect.poll(queryService, patience).toBe('ok')
+  await expect.poll(queryService, waitOptions).toBe('ok')
 })

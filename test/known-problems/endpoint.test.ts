@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { labPaths } from '../../src/lab/paths.js'
-import { startBalancer } from '../changes/strangers.js'
+import { startBalancer } from '../changes/external-services.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
 const name = 't-known-endpoint'

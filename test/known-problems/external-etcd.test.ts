@@ -5,10 +5,10 @@ import { beforeAll, expect, it, vi } from 'vitest'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { labPaths } from '../../src/lab/paths.js'
-import { userEtcd } from '../changes/strangers.js'
-import { kubernetesOfConda } from '../conda.js'
+import { createUserEtcd } from '../changes/external-services.js'
+import { ensureCondaKubernetes } from '../conda.js'
 import { clusters, machine } from '../e2e/clusters.js'
-import { patience } from './support.js'
+import { waitOptions } from './support.js'
 
 const name = 't-known-etcd'
 const lab = clusters(name)
@@ -20,7 +20,7 @@ const { binaries } = await ensureBundle({
 })
 
 const addresses = ['10.99.0.15', '10.99.0.16', '10.99.0.17']
-const { start, ...files } = await userEtcd(join(lab.cwd, 'etcd'), binaries.etcd, addresses)
+const { start, ...files } = await createUserEtcd(join(lab.cwd, 'etcd'), binaries.etcd, addresses)
 
 const file = lab.file(name, {
   kubernetesVersion: 'v1.34.0',
@@ -39,7 +39,7 @@ beforeAll(async () => {
       'build',
       `v${version}`,
       '--from',
-      await kubernetesOfConda(version),
+      await ensureCondaKubernetes(version),
       '--source',
       'modules',
     ])
@@ -99,5 +99,5 @@ it('a member that hangs makes requests hang, until it is stopped', async () => {
   process.kill(memberPids[0], 'SIGKILL')
   expect(whileHanging).toBeGreaterThan(0)
 
-  await vi.waitFor(async () => expect(await countFailures()).toBe(0), patience)
+  await vi.waitFor(async () => expect(await countFailures()).toBe(0), waitOptions)
 })

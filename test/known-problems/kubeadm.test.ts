@@ -5,10 +5,10 @@ import { parse, stringify } from 'yaml'
 import { ensureLabPackages } from '../../src/bundle/lab-packages.js'
 import { started } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
-import { put } from '../foreign/build.js'
+import { writeHostFiles } from '../foreign/build.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
-import { documents, patience } from './support.js'
+import { toYamlDocuments, waitOptions } from './support.js'
 
 const owner = ownersCluster('pair', 't-known-kubeadm', bundled)
 const { ok, run, sh, cwd } = owner
@@ -39,24 +39,24 @@ it('with node-local, the kube-proxy of a node that was left out does not reach t
   )
   await owner.lab.powerOff('w-1')
 
-  await expect.poll(() => kubectl('get node w-1'), patience).toContain('NotReady')
+  await expect.poll(() => kubectl('get node w-1'), waitOptions).toContain('NotReady')
 
   const { exit, err } = await run(['apply', file])
   await owner.boot()
   expect(exit, err).toBe(5)
   await expect
-    .poll(() => sh('w-1', 'tail -qn 1 /var/log/pods/*kube-proxy*/*/*.log || true'), patience)
+    .poll(() => sh('w-1', 'tail -qn 1 /var/log/pods/*kube-proxy*/*/*.log || true'), waitOptions)
     .toContain('Waiting for caches')
 
   const queryService = () => sh('w-1', 'curl -sk -m 10 https://10.32.0.1/livez || true')
   expect(await queryService()).toBe('')
 
   await ok('apply', file)
-  await expect.poll(queryService, patience).toBe('ok')
+  await expect.poll(queryService, waitOptions).toBe('ok')
 })
 
 it('an edit of the original audit policy has no effect, and one of the copy beside the cluster file has', async () => {
-  const policy = documents({
+  const policy = toYamlDocuments({
     apiVersion: 'audit.k8s.io/v1',
     kind: 'Policy',
     rules: [{ level: 'None' }],
@@ -69,9 +69,9 @@ it('an edit of the original audit policy has no effect, and one of the copy besi
     )
   }
 
-  await put(owner, 'cp-1', { '/etc/kubernetes/audit-policy.yaml': policy })
+  await writeHostFiles(owner, 'cp-1', { '/etc/kubernetes/audit-policy.yaml': policy })
   await sh('cp-1', 'kill -KILL $(pidof kube-apiserver)')
-  await vi.waitFor(() => kubectl('get --raw /readyz'), patience)
+  await vi.waitFor(() => kubectl('get --raw /readyz'), waitOptions)
   expect(await isLogged('first')).toBe(true)
 
   const copy = readdirSync(join(cwd, 'shop-files'), { recursive: true }).find((path) =>
@@ -90,7 +90,7 @@ it('nothing tests that nodes can pull the image of a kept kube-proxy', async () 
   await owner.killedAt(['apply', file], started('claims/hold'))
 
   await expect
-    .poll(() => kubectl('-n kube-system get pods -l k8s-app=kube-proxy'), patience)
+    .poll(() => kubectl('-n kube-system get pods -l k8s-app=kube-proxy'), waitOptions)
     .toMatch(/ErrImagePull|ImagePullBackOff/)
 
   for (const node of ['cp-1', 'w-1']) {
@@ -181,7 +181,7 @@ it('rotate-ca refuses a static pod with super-admin.conf; one with admin.conf ne
       spec,
     }
 
-    return put(owner, 'cp-1', { '/etc/kubernetes/manifests/vip.yaml': stringify(pod) })
+    return writeHostFiles(owner, 'cp-1', { '/etc/kubernetes/manifests/vip.yaml': stringify(pod) })
   }
 
   const rotate = ['certs', 'rotate-ca', file, '--only', 'kubernetes', '--yes', 'shop']
@@ -192,7 +192,7 @@ it('rotate-ca refuses a static pod with super-admin.conf; one with admin.conf ne
   const queryFromPod = () =>
     kubectl('-n kube-system exec admin-cp-1 -- kubectl --kubeconfig /conf get namespaces')
 
-  await vi.waitFor(queryFromPod, patience)
+  await vi.waitFor(queryFromPod, waitOptions)
   await ok(...rotate)
   await expect(
     sh('cp-1', 'kubectl --kubeconfig /etc/kubernetes/super-admin.conf get namespaces'),
@@ -200,5 +200,5 @@ it('rotate-ca refuses a static pod with super-admin.conf; one with admin.conf ne
   await expect(queryFromPod()).rejects.toThrow()
 
   await sh('cp-1', 'kill -KILL $(pgrep -xf "sleep infinity")')
-  await vi.waitFor(queryFromPod, patience)
+  await vi.waitFor(queryFromPod, waitOptions)
 })

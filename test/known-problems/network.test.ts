@@ -2,7 +2,7 @@ import { beforeAll, expect, it, vi } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
-import { deployment, documents, fromPod, patience } from './support.js'
+import { deployment, fromPod, toYamlDocuments, waitOptions } from './support.js'
 
 const name = 't-known-network'
 const lab = clusters(name)
@@ -88,7 +88,7 @@ it('a network fault of a drill interrupts the Services that a control plane anno
     spec,
   }))
 
-  await kubectl('create', '-f', lab.write('web', documents(web, ...services)))
+  await kubectl('create', '-f', lab.write('web', toYamlDocuments(web, ...services)))
   const urls = await vi.waitFor(async () => {
     const addresses = (await kubectl('get', 'services', '-o', 'jsonpath={..ingress[0].ip}')).split(
       ' ',
@@ -96,14 +96,14 @@ it('a network fault of a drill interrupts the Services that a control plane anno
     expect(addresses).toHaveLength(services.length)
 
     return addresses.map((address) => `http://${address}:8080/healthz`)
-  }, patience)
+  }, waitOptions)
 
   const areServicesUp = async () =>
     (await lab.inNetwork(['curl', '-sS', '--noproxy', '*', '-m', '3', '--fail-early', ...urls]))
       .exit === 0
 
   const countFailuresDuring = async (fault: string): Promise<number> => {
-    await expect.poll(areServicesUp, patience).toBe(true)
+    await expect.poll(areServicesUp, waitOptions).toBe(true)
 
     let [drillResult, failures] = [undefined, 0]
     lab.run(['drill', file, '--only', fault]).then((result) => {
@@ -146,7 +146,7 @@ it('pods lose the API behind new load balancers that have no route to them, unti
   }
 
   await lab.killedAt(['up', lab.file(name, { ...base, machines })], failsAfterMove, 'SIGINT')
-  await expect.poll(queryApiFromPod, patience).toBe('')
+  await expect.poll(queryApiFromPod, waitOptions).toBe('')
 
   await lab.ok(['up', lab.file(name, { ...base, machines, keep: { podsBypassBalancer: true } })])
   expect(await queryApiFromPod()).toBe('ok')

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { pauseImage } from '../../src/render/containerd.js'
 import { clusters, machine } from '../e2e/clusters.js'
-import { deployment, documents, patience } from './support.js'
+import { deployment, toYamlDocuments, waitOptions } from './support.js'
 
 const name = 't-known-nodes'
 const lab = clusters(name)
@@ -17,7 +17,7 @@ const file = fileWith()
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
 
 const create = (...objects: object[]) =>
-  kubectl('create', '-f', lab.write('objects', documents(...objects)))
+  kubectl('create', '-f', lab.write('objects', toYamlDocuments(...objects)))
 
 const waitForRollout = (app: string) =>
   kubectl('rollout', 'status', `deployment/${app}`, '--timeout=120s')
@@ -36,7 +36,7 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
   const writePolicy = (stage: string) =>
     lab.write(
       'audit',
-      documents({
+      toYamlDocuments({
         apiVersion: 'audit.k8s.io/v1',
         kind: 'Policy',
         rules: [{ level: 'None', omitStages: [stage] }],
@@ -58,7 +58,7 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
   const readLog = () =>
     lab.ssh(file, 'cp-1', 'tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log || true')
 
-  await expect.poll(readLog, patience).toContain('allowed stages are')
+  await expect.poll(readLog, waitOptions).toContain('allowed stages are')
 
   writePolicy('Panic')
   await lab.ok(['up', file])
@@ -91,7 +91,7 @@ it('a kubelet that reserves more memory terminates a pod without a warning in th
 
   await lab.ok(['up', file])
   await expect
-    .poll(() => kubectl('get', 'pod', 'large', '-o', 'jsonpath={.status.phase}'), patience)
+    .poll(() => kubectl('get', 'pod', 'large', '-o', 'jsonpath={.status.phase}'), waitOptions)
     .not.toBe('Running')
   expect(await kubectl('describe', 'pod', 'large')).toContain('OutOfmemory')
 })
@@ -116,7 +116,7 @@ it('a drain leaves a pod Pending that has a topology spread constraint, until a 
   const node = await readPodField('cart', 'spec.nodeName')
   await lab.ok(['machine', 'drain', node, file])
   await expect
-    .poll(() => readPodField('cart', 'status.conditions[0].message'), patience)
+    .poll(() => readPodField('cart', 'status.conditions[0].message'), waitOptions)
     .toContain('topology spread')
 
   await lab.ok(['machine', 'add', 'w-3', '--file', file])

@@ -1,6 +1,6 @@
 import { pauseImage } from '../../src/render/containerd.js'
 
-export const patience = { timeout: 90_000, interval: 1000 }
+export const waitOptions = { timeout: 90_000, interval: 1000 }
 
 /** A Deployment with one pod that does nothing. */
 export const deployment = (
@@ -20,7 +20,7 @@ export const deployment = (
   },
 })
 
-export const documents = (...objects: object[]): string =>
+export const toYamlDocuments = (...objects: object[]): string =>
   objects.map((object) => JSON.stringify(object)).join('\n---\n')
 
 /** Shell text that runs a command in the network of a pod of the node, as root. */

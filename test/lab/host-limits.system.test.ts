@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { raiseHostLimits } from '../../src/lab/host-limits.js'
 import type { EventBody } from '../../src/model/event.js'
-import { faultOf } from '../machine/contract.js'
+import { catchProblemError } from '../machine/contract.js'
 import { mayMount } from '../machine/may-mount.js'
 
 /** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
@@ -43,7 +43,7 @@ describe('host limits', () => {
       await raise(3)
       expect(events).toEqual([])
 
-      const { problem } = await faultOf(raise(7))
+      const { problem } = await catchProblemError(raise(7))
       expect(problem).toMatchObject({
         code: 'Q3507',
         data: {

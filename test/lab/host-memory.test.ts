@@ -7,7 +7,7 @@ import { defaultClusterMemoryBytes } from '../../src/config/lab-memory.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { requireMemory } from '../../src/lab/host-memory.js'
 import { roles } from '../../src/model/cluster.js'
-import { faultOf } from '../machine/contract.js'
+import { catchProblemError } from '../machine/contract.js'
 
 describe('the memory of this computer', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-memory-'))
@@ -27,7 +27,7 @@ describe('the memory of this computer', () => {
     await requireMemory(machines, meminfo)
     setAvailableMemory(1500)
 
-    expect((await faultOf(requireMemory(machines, meminfo))).problem).toMatchObject({
+    expect((await catchProblemError(requireMemory(machines, meminfo))).problem).toMatchObject({
       code: 'Q3513',
       data: { needed: 2320, available: 1500, machines: 7 },
     })

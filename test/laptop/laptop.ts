@@ -13,9 +13,9 @@ import type { Bundle } from '../../src/bundle/bundle.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { LabPaths } from '../../src/lab/paths.js'
 import { packageFile } from '../../src/package.js'
-import { type Mirrored, mirrorOf } from '../bundle/mirror.js'
-import { type RunOptions, startProgram } from '../e2e/quorate.js'
-import { endChild } from '../end-child.js'
+import { buildReleaseMirror, type MirroredBundle } from '../bundle/mirror.js'
+import { type RunOptions, spawnCommand } from '../e2e/quorate.js'
+import { killChildProcess } from '../kill-child.js'
 import { likeAMac } from './like-a-mac.js'
 
 const nobody = 65_534
@@ -30,7 +30,7 @@ export const openLaptop = async (
   lab: LabPaths,
   bundle: Bundle,
   extraFiles: Record<string, Buffer>,
-  otherBundles: readonly Mirrored[] = [],
+  otherBundles: readonly MirroredBundle[] = [],
 ) => {
   const home = mkdtempSync('/var/tmp/quorate-laptop-')
 
@@ -50,9 +50,13 @@ export const openLaptop = async (
   const bases = {
     kubernetes: readFromImage(JSON.parse(String(readFromImage('manifest.json')))[0].Layers[0]),
   }
-  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...otherBundles], at('work'), {
-    isCompressed: false,
-  })
+  const { files, pinsDir } = await buildReleaseMirror(
+    [{ ...bundle, bases }, ...otherBundles],
+    at('work'),
+    {
+      isCompressed: false,
+    },
+  )
   cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
   rmSync(at('work'), { recursive: true })
   for (const [path, content] of Object.entries({ ...files, ...extraFiles })) {
@@ -127,11 +131,11 @@ export const openLaptop = async (
       ...args,
     ]
 
-    return startProgram(argv, { state: '', cwd: home, ...options }).ended
+    return spawnCommand(argv, { state: '', cwd: home, ...options }).ended
   }
 
   const close = async () => {
-    await endChild(mirror)
+    await killChildProcess(mirror)
     rmSync(home, { recursive: true, force: true })
   }
 

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { otherProcessor } from '../image/images.js'
+import { otherArch } from '../image/images.js'
 
 /**
  * Variables with which Node reports macOS and the other architecture, and has the locks of macOS.
@@ -17,7 +17,7 @@ export const likeAMac = (dir: string) => {
     join(import.meta.dirname, 'open-locks.c'),
   ])
 
-  const arch = otherProcessor === 'amd64' ? 'x64' : otherProcessor
+  const arch = otherArch === 'amd64' ? 'x64' : otherArch
   writeFileSync(
     preload,
     `Object.defineProperties(process, { platform: { value: 'darwin' }, arch: { value: '${arch}' } })`,

@@ -5,10 +5,10 @@ import { rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
-import { directories } from '../image/images.js'
+import { useTempDirectories } from '../image/images.js'
 import { likeAMac } from './like-a-mac.js'
 
-const env = { ...process.env, ...likeAMac(directories()()) }
+const env = { ...process.env, ...likeAMac(useTempDirectories()()) }
 const key = randomUUID()
 
 /** Starts a process that runs the call named by each input line, and prints its result. */

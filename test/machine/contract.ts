@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Machine } from '../../src/machine/machine.js'
 import { ProblemError } from '../../src/model/problem.js'
 
-export interface Subject {
+export interface MachineUnderTest {
   machine: Machine
   close(): Promise<void>
 }
 
 /** The ProblemError of a rejected promise. Fails the test if there is none. */
-export const faultOf = async (work: Promise<unknown>): Promise<ProblemError> => {
+export const catchProblemError = async (work: Promise<unknown>): Promise<ProblemError> => {
   const outcome = await work.then(
     (value) => value,
     (error: unknown) => error,
@@ -50,11 +50,11 @@ const hostileStrings = [
  */
 export const machineContract = (
   kind: string,
-  open: () => Promise<Subject>,
+  open: () => Promise<MachineUnderTest>,
   { isFake = false } = {},
 ): void => {
   describe(`a machine: ${kind}`, () => {
-    let subject: Subject
+    let subject: MachineUnderTest
     let machine: Machine
     const dir = `/tmp/quorate-contract-${randomBytes(4).toString('hex')}`
     beforeAll(async () => {
@@ -73,7 +73,7 @@ export const machineContract = (
     })
 
     it('throws Q3001 with command, status and last output if a command fails', async () => {
-      const { problem } = await faultOf(machine.sh('echo why >&2; exit 3'))
+      const { problem } = await catchProblemError(machine.sh('echo why >&2; exit 3'))
       expect(problem).toMatchObject({
         code: 'Q3001',
         machine: machine.name,
@@ -155,7 +155,7 @@ export const machineContract = (
   if (isFake) return
 
   describe(`a remote machine: ${kind}`, () => {
-    let subject: Subject
+    let subject: MachineUnderTest
     let machine: Machine
     const dir = `/tmp/quorate-contract-${randomBytes(4).toString('hex')}`
     beforeAll(async () => {
@@ -178,7 +178,7 @@ export const machineContract = (
 
     it('terminates the processes on the machine, too, at the deadline', async () => {
       const script = `sleep 3141.59 & sh -c 'sleep 3141.59; true' & sleep 3141.59`
-      const { problem } = await faultOf(machine.sh(script, { timeoutMs: 400 }))
+      const { problem } = await catchProblemError(machine.sh(script, { timeoutMs: 400 }))
       expect(problem).toMatchObject({
         code: 'Q3002',
         machine: machine.name,
@@ -257,7 +257,7 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
         { path: `${dir}/full/a`, content: 'new\n' },
         { path: `${dir}/full/b`, content: 'x'.repeat(200_000) },
       ]
-      const { problem } = await faultOf(machine.write(files))
+      const { problem } = await catchProblemError(machine.write(files))
       const listing = await machine.sh(`cat ${dir}/full/a; ls -A ${dir}/full; umount ${dir}/full`)
 
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
@@ -289,7 +289,7 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
       expect(sentBytes).toBe(bytes.length)
 
       await machine.sh(`mkdir -p ${dir}/full && mount -t tmpfs -o size=64k tmpfs ${dir}/full`)
-      const { problem } = await faultOf(machine.upload(local, `${dir}/full/file`))
+      const { problem } = await catchProblemError(machine.upload(local, `${dir}/full/file`))
       const listing = await machine.sh(`ls -A ${dir}/full; umount ${dir}/full`)
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
       expect(listing.stdout).toBe('')

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { createServer, type Server, type Socket } from 'node:net'
 
 /** Possible misbehaviour of an SSH master. */
-export interface Manners {
+export interface FakeMasterOptions {
   /** Number of bytes that a command accepts before the window is extended; default 1000. */
   windowBytes?: number
   refusesSessions?: boolean
@@ -45,7 +45,7 @@ interface Session {
  */
 export const fakeMaster = (
   path: string,
-  options: Manners = {},
+  options: FakeMasterOptions = {},
 ): Promise<Server & { closed: number[] }> => {
   const closed: number[] = []
   const server = createServer((socket) => serve(socket, options, closed))
@@ -54,7 +54,7 @@ export const fakeMaster = (
   )
 }
 
-const serve = (socket: Socket, options: Manners, closed: number[]): void => {
+const serve = (socket: Socket, options: FakeMasterOptions, closed: number[]): void => {
   const windowBytes = options.windowBytes ?? 1000
   const sessions = new Map<number, Session>()
   let nextChannelId = 100

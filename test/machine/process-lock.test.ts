@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { tryProcessLock } from '../../src/machine/process-lock.js'
 import { packageFile } from '../../src/package.js'
 import '../compile.js'
-import { endChild } from '../end-child.js'
+import { killChildProcess } from '../kill-child.js'
 
 const key = `/tmp/t-lock-${process.pid}`
 const compiledModule = packageFile('dist/machine/process-lock.js')
@@ -44,7 +44,7 @@ setInterval(() => {}, 1000)`
       await new Promise((done) => child.stdout.once('data', done))
       expect(await tryProcessLock(key)).toBeUndefined()
     } finally {
-      await endChild(child)
+      await killChildProcess(child)
     }
 
     const lock = await tryProcessLock(key)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { formatShellCommand, runProcess, shellQuote } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import '../compile.js'
-import { faultOf } from './contract.js'
+import { catchProblemError } from './contract.js'
 
 /** Number of processes with this argument. */
 const countProcesses = async (argument: string): Promise<number> =>
@@ -38,18 +38,20 @@ describe('an argument for the shell', () => {
 
 describe('a local process', () => {
   it('throws Q3001 with a command line to paste if it does not exist or fails', async () => {
-    expect((await faultOf(runProcess(['/no/such program', 'x']))).problem).toMatchObject({
+    expect((await catchProblemError(runProcess(['/no/such program', 'x']))).problem).toMatchObject({
       code: 'Q3001',
       data: { exit: 127, command: "'/no/such program' x" },
     })
     expect(
-      (await faultOf(runProcess(['sh', '-c', 'echo out; exit 2']))).problem.data,
+      (await catchProblemError(runProcess(['sh', '-c', 'echo out; exit 2']))).problem.data,
     ).toMatchObject({ exit: 2, stderr: 'out' })
     expect((await runProcess(['sh', '-c', 'kill -TERM $$'], { allowFailure: true })).exit).toBe(143)
   })
 
   it('throws Q3012 if the disk is full', async () => {
-    const { problem } = await faultOf(runProcess(['sh', '-c', 'head -c 9 /dev/zero > /dev/full']))
+    const { problem } = await catchProblemError(
+      runProcess(['sh', '-c', 'head -c 9 /dev/zero > /dev/full']),
+    )
     expect(problem).toMatchObject({
       code: 'Q3012',
       data: { said: expect.stringContaining('No space left on device') },
@@ -57,7 +59,7 @@ describe('a local process', () => {
   })
 
   it('is killed at its deadline with all processes that it started', async () => {
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       runProcess(['sh', '-c', 'sleep 1618.03 & echo $!; wait'], { timeoutMs: 200 }),
     )
     expect(problem).toMatchObject({ code: 'Q3002', data: { timeoutMs: 200 } })
@@ -67,12 +69,14 @@ describe('a local process', () => {
   it('times out at its deadline even if a process outside of its group keeps its output open', async () => {
     // The process outside lives until its output is closed.
     const script = 'setsid sh -c "while echo; do sleep 0.1; done" & sleep 900'
-    const { problem } = await faultOf(runProcess(['sh', '-c', script], { timeoutMs: 200 }))
+    const { problem } = await catchProblemError(
+      runProcess(['sh', '-c', script], { timeoutMs: 200 }),
+    )
     expect(problem.code).toBe('Q3002')
   })
 
   it('times out at its deadline even if its output ends soon after', async () => {
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       runProcess(['sh', '-c', 'setsid sleep 1.5 & exit 0'], { timeoutMs: 300 }),
     )
     expect(problem).toMatchObject({ code: 'Q3002' })

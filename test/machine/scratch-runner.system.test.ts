@@ -7,10 +7,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { remoteScratchRunner } from '../../src/machine/remote-scratch-runner.js'
 import { localScratchRunner } from '../../src/machine/scratch-runner.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { directories } from '../image/images.js'
+import { useTempDirectories } from '../image/images.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
-const dir = directories()()
+const dir = useTempDirectories()()
 const binaries = { shell: '/bin/sh', perl: '/usr/bin/perl' }
 
 const upperCase = `use IO::Socket::UNIX; $s = IO::Socket::UNIX->new(Local => 'here', Listen => 1); print STDERR "$$\\n";

@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach } from 'vitest'
 
-export const open: (() => Promise<void>)[] = []
+export const connectionCleanups: (() => Promise<void>)[] = []
 
 export const socketPath = async (): Promise<string> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-mux-'))
-  open.push(() => rm(dir, { recursive: true }))
+  connectionCleanups.push(() => rm(dir, { recursive: true }))
   return join(dir, 's')
 }
 
 export const cleanUpAfterEachTest = (): void => {
   afterEach(async () => {
-    for (const close of open.splice(0)) await close()
+    for (const close of connectionCleanups.splice(0)) await close()
   })
 }

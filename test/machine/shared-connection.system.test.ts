@@ -3,9 +3,13 @@ import { dirname } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { getControlPath } from '../../src/machine/ssh-target.js'
-import { faultOf } from './contract.js'
+import { catchProblemError } from './contract.js'
 import { fakeMaster } from './fake-master.js'
-import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixture.js'
+import {
+  cleanUpAfterEachTest,
+  connectionCleanups,
+  socketPath,
+} from './shared-connection-fixture.js'
 
 cleanUpAfterEachTest()
 
@@ -14,17 +18,17 @@ describe('a machine whose connection is shared', () => {
     const controlDir = dirname(await socketPath())
     const target = { name: 'm', address: '127.0.0.1', user: 'root', port: 1, controlDir }
     const master = await fakeMaster(getControlPath(target))
-    open.push(async () => void master.close())
+    connectionCleanups.push(async () => void master.close())
 
     const machine = new SshMachine({ ...target, keepConnection: true })
-    open.push(() => machine.close())
+    connectionCleanups.push(() => machine.close())
     expect((await machine.sh('echo here')).stdout).toBe('here\n')
 
     let connectionCount = 0
     master.on('connection', () => connectionCount++)
     await chmod(controlDir, 0o755)
     for (const other of [machine, new SshMachine(target)]) {
-      expect((await faultOf(other.sh('true'))).problem).toMatchObject({
+      expect((await catchProblemError(other.sh('true'))).problem).toMatchObject({
         code: 'Q3013',
         data: { dir: controlDir },
       })
@@ -40,10 +44,10 @@ describe('a machine whose connection is shared', () => {
     const master = await fakeMaster(getControlPath(target), {
       greeting: 'Welcome to m\nLast login: today',
     })
-    open.push(async () => void master.close())
+    connectionCleanups.push(async () => void master.close())
 
     const machine = new SshMachine({ ...target, keepConnection: true })
-    open.push(() => machine.close())
+    connectionCleanups.push(() => machine.close())
     expect((await machine.exec(['echo', 'here'])).stdout).toBe('here\n')
     expect((await machine.sh('echo $LC_ALL')).stdout).toBe('C\n')
     expect(await machine.read('/proc/sys/kernel/ostype')).toBe('Linux\n')

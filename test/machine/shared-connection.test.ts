@@ -5,20 +5,24 @@ import {
   NotStarted,
   SharedConnection,
 } from '../../src/machine/shared-connection.js'
-import { fakeMaster, type Manners } from './fake-master.js'
-import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixture.js'
+import { type FakeMasterOptions, fakeMaster } from './fake-master.js'
+import {
+  cleanUpAfterEachTest,
+  connectionCleanups,
+  socketPath,
+} from './shared-connection-fixture.js'
 
 cleanUpAfterEachTest()
 
 const connect = async (
-  options: Manners = {},
+  options: FakeMasterOptions = {},
 ): Promise<{ connection: SharedConnection; master: Server & { closed: number[] } }> => {
   const path = await socketPath()
   const master = await fakeMaster(path, options)
-  open.push(async () => void master.close())
+  connectionCleanups.push(async () => void master.close())
 
   const connection = await SharedConnection.open(path)
-  open.push(async () => connection.close())
+  connectionCleanups.push(async () => connection.close())
   return { connection, master }
 }
 
@@ -120,7 +124,7 @@ describe('a connection that fails', () => {
     for (const options of [{ version: 3 }, { withoutProxy: true }]) {
       const path = await socketPath()
       const master = await fakeMaster(path, options)
-      open.push(async () => void master.close())
+      connectionCleanups.push(async () => void master.close())
       await expect(SharedConnection.open(path)).rejects.toBeInstanceOf(NotStarted)
     }
   })

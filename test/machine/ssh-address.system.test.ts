@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createHostDialer } from '../../src/machine/dial.js'
 import { isSshRefusal } from '../../src/machine/ssh-errors.js'
 import { createSshMachine } from '../../src/machine/ssh-fleet.js'
-import { faultOf } from './contract.js'
+import { catchProblemError } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
 describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
@@ -57,7 +57,9 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
 
   it('runs nothing on a host without the address of the node', async () => {
     const machine = open({ address: '192.0.2.77', ssh: { address: 'gate' } })
-    const error = await faultOf(machine.exec(['touch', sshdPath('ran')], { allowFailure: true }))
+    const error = await catchProblemError(
+      machine.exec(['touch', sshdPath('ran')], { allowFailure: true }),
+    )
     expect(error.problem.data).toEqual({ ssh: 'gate', address: '192.0.2.77' })
     expect([isSshRefusal(error), existsSync(sshdPath('ran'))]).toEqual([true, false])
   })
@@ -85,7 +87,9 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
 
   it('connects to the recorded address of a host name, with the settings and the host key of that name', async () => {
     const spec = { address: '127.0.0.1', hostName: 'w-1.corp.example' }
-    expect((await faultOf(open(spec).exec(['true']))).problem.data.address).toBe('w-1.corp.example')
+    expect((await catchProblemError(open(spec).exec(['true']))).problem.data.address).toBe(
+      'w-1.corp.example',
+    )
     expect((await open(spec, sshdPath('known-by-name')).exec(['echo', 'here'])).stdout).toBe(
       'here\n',
     )

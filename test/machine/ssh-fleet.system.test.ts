@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { createSshFleet } from '../../src/machine/ssh-fleet.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { demo } from '../demo.js'
-import { faultOf } from './contract.js'
+import { catchProblemError } from './contract.js'
 import { cluster } from './loopback-cluster.js'
 import { noSshd, startSshd } from './sshd.js'
 
@@ -37,7 +37,7 @@ describe('a fleet over SSH', () => {
     expect(String((await socket.toArray()).join(''))).toBe('hello')
 
     await new Promise((done) => server.close(done))
-    const dialError = await faultOf(fleet.dial('127.0.0.1', port, { timeoutMs: 60_000 }))
+    const dialError = await catchProblemError(fleet.dial('127.0.0.1', port, { timeoutMs: 60_000 }))
     expect(dialError.problem).toMatchObject({
       code: 'Q3010',
       data: { host: '127.0.0.1', port, reason: expect.stringContaining('ECONNREFUSED') },

@@ -16,7 +16,7 @@ import { hasPidExited } from '../../src/elect/processes.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { getControlPath } from '../../src/machine/ssh-target.js'
 import { neverMs } from '../never.js'
-import { faultOf, machineContract } from './contract.js'
+import { catchProblemError, machineContract } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
 const skipReason = noSshd()
@@ -138,7 +138,9 @@ describe.skipIf(skipReason)('the SSH connection', () => {
 
   it('fails with the same clear code for all commands that wait for it', async () => {
     const machine = openMachine({ ...sshd.target, port: 1, name: 'nobody' })
-    const errors = await Promise.all(Array.from({ length: 5 }, () => faultOf(machine.sh('true'))))
+    const errors = await Promise.all(
+      Array.from({ length: 5 }, () => catchProblemError(machine.sh('true'))),
+    )
     for (const { problem } of errors) {
       expect(problem).toMatchObject({
         code: 'Q3005',
@@ -155,12 +157,14 @@ describe.skipIf(skipReason)('the SSH connection', () => {
   ])('fails with %s before anything is sent', async (code, target) => {
     const mark = join(sshd.dir, `sent-${code}`)
     const machine = openMachine({ ...target(), name: code })
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       machine.write([{ path: mark, content: 'secret', mode: 0o600 }]),
     )
 
     expect(problem).toMatchObject({ code, machine: code })
-    expect((await faultOf(machine.upload(process.execPath, mark))).problem.code).toBe(code)
+    expect((await catchProblemError(machine.upload(process.execPath, mark))).problem.code).toBe(
+      code,
+    )
     expect(existsSync(mark)).toBe(false)
   })
 
@@ -171,7 +175,7 @@ describe.skipIf(skipReason)('the SSH connection', () => {
     await once(server, 'listening')
 
     const { port } = server.address() as { port: number }
-    const { problem } = await faultOf(openMachine({ ...sshd.target, port }).sh('true'))
+    const { problem } = await catchProblemError(openMachine({ ...sshd.target, port }).sh('true'))
     server.close()
     expect(problem.code).toBe('Q3006')
   })
@@ -180,7 +184,7 @@ describe.skipIf(skipReason)('the SSH connection', () => {
     const controlDir = join(sshd.dir, 'open')
     mkdirSync(controlDir, { mode: 0o755 })
     expect(
-      (await faultOf(openMachine({ ...sshd.target, controlDir }).sh('true'))).problem,
+      (await catchProblemError(openMachine({ ...sshd.target, controlDir }).sh('true'))).problem,
     ).toMatchObject({
       code: 'Q3013',
       data: { dir: controlDir },
@@ -247,7 +251,7 @@ describe.skipIf(skipReason)('the SSH connection', () => {
     const identityOptions = ['other', 'host'].map(
       (key) => `IdentityFile=${join(customSshd.dir, key)}`,
     )
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       openMachine({ ...customSshd.target, name: 'keys', options: identityOptions }).sh('true'),
     )
 
@@ -258,7 +262,7 @@ describe.skipIf(skipReason)('the SSH connection', () => {
     const customSshd = await startSshd('Ciphers aes128-ctr')
     onTestFinished(customSshd.stop)
 
-    const { problem } = await faultOf(
+    const { problem } = await catchProblemError(
       openMachine({ ...customSshd.target, name: 'old', options: ['Ciphers=aes256-ctr'] }).sh(
         'true',
       ),
@@ -276,7 +280,7 @@ describe.skipIf(skipReason)('the SSH connection', () => {
 
     const mark = join(customSshd.dir, 'pid')
     const command = `echo $$ > ${mark}; exec sleep 600`
-    const running = faultOf(machine.sh(command, { timeoutMs }))
+    const running = catchProblemError(machine.sh(command, { timeoutMs }))
     await expect.poll(() => readFileSync(mark, 'utf8')).toMatch(/\d\n/)
 
     const pid = Number(readFileSync(mark, 'utf8'))

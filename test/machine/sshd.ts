@@ -6,15 +6,16 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runProcess } from '../../src/machine/process.js'
 import type { SshTarget } from '../../src/machine/ssh-target.js'
-import { endChild } from '../end-child.js'
+import { killChildProcess } from '../kill-child.js'
 import { mayMount } from './may-mount.js'
 
 const sshdBinary = '/usr/sbin/sshd'
 
 /** The reason why sshd cannot run here; undefined if it can. */
 export const noSshd = (): string | undefined => {
-  if (!existsSync(sshdBinary))
+  if (!existsSync(sshdBinary)) {
     return 'there is no /usr/sbin/sshd here (Debian package openssh-server)'
+  }
   if (!mayMount()) {
     return 'it needs root that may mount: files belong to root, and a full disk is a small mount'
   }
@@ -126,7 +127,7 @@ PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}
     stop: async () => {
       process.off('exit', onExit)
       cut()
-      await endChild(child)
+      await killChildProcess(child)
       rmSync(dir, { recursive: true, force: true })
     },
   }

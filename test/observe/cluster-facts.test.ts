@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type ObserveOptions, observeParts } from '../../src/observe/cluster-facts.js'
 import type { Part } from '../../src/observe/parts.js'
-import { World } from '../check/support/world.js'
+import { SimulatedCluster } from '../check/support/simulated-cluster.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
 
-let world: World
+let world: SimulatedCluster
 
 beforeEach(async () => {
-  world = await World.start(demo)
+  world = await SimulatedCluster.start(demo)
 })
 
 afterEach(() => world.stop())

@@ -5,12 +5,17 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
 import type { Intent } from '../../src/operate/change/command.js'
 import { demo } from '../demo.js'
-import { changeOf } from './state-root.js'
+import { buildChangeRecord } from './state-root.js'
 
-export const holds = (id: string): CheckResult => ({ id, claim: id, verdict: 'True', evidence: '' })
+export const passingCheck = (id: string): CheckResult => ({
+  id,
+  claim: id,
+  verdict: 'True',
+  evidence: '',
+})
 
-export const fails = (id: string, ...machines: string[]): CheckResult => ({
-  ...holds(id),
+export const failingCheck = (id: string, ...machines: string[]): CheckResult => ({
+  ...passingCheck(id),
   verdict: 'False',
   machines,
 })
@@ -19,7 +24,7 @@ export const fails = (id: string, ...machines: string[]): CheckResult => ({
  * A healthy cluster on hosts that was built from the file `running`. By default, that is still its
  * file.
  */
-export const baselineOf = (
+export const buildBaseline = (
   intent: Intent,
   overrides: Partial<Baseline> = {},
   running = overrides.cluster ?? demo,
@@ -28,7 +33,7 @@ export const baselineOf = (
   cluster: running,
   providerName: 'hosts',
   caDigests: ['own'],
-  applied: changeOf(running),
+  applied: buildChangeRecord(running),
   intended: undefined,
   files: [running],
   served: true,
@@ -41,7 +46,7 @@ export const baselineOf = (
   ),
   connectionErrors: new Map(),
   absent: [],
-  checks: [holds('endpoint/answers')],
+  checks: [passingCheck('endpoint/answers')],
   ...overrides,
 })
 
@@ -63,7 +68,7 @@ export const planWith = (...steps: Partial<PlannedStep>[]): Plan => ({
 })
 
 /** Each problem as its name, followed by its machine if it has one. */
-export const namesOf = (problems: readonly Problem[]): string[] =>
+export const listProblemNames = (problems: readonly Problem[]): string[] =>
   problems.map(({ code, machine = '' }) =>
     `${Object.entries(problemCodes).find(([, knownCode]) => knownCode === code)?.[0]} ${machine}`.trim(),
   )

@@ -13,7 +13,7 @@ import { openPki } from '../../src/pki/pki.js'
 import { identityFile } from '../../src/render/identity.js'
 import { startRun } from '../../src/run/journal.js'
 import { writeReadyKeys } from '../pki/ready.js'
-import { changeOf } from './state-root.js'
+import { buildChangeRecord } from './state-root.js'
 
 const runningCommands: Promise<unknown>[] = []
 
@@ -93,7 +93,7 @@ export const recordServing = async (cluster: Cluster): Promise<string> => {
 
   const pki = await openPki(state.pki)
   await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
-  await writeApplied(state, changeOf(cluster))
+  await writeApplied(state, buildChangeRecord(cluster))
   writeFileSync(state.served, '')
 
   return String(identityFile(cluster, (await readCertificate(state.pki)) ?? '').content)
@@ -125,13 +125,13 @@ const listProblems = (error: unknown): Problem[] => {
 }
 
 /** The problems that a command throws. Empty if it succeeds. */
-export const thrownBy = (command: Promise<unknown>): Promise<Problem[]> => {
+export const captureProblems = (command: Promise<unknown>): Promise<Problem[]> => {
   runningCommands.push(command)
   return command.then(() => [], listProblems)
 }
 
 /** The plan with which a dry run ends. */
-export const dryRunOf = (command: Promise<unknown>): Promise<Plan> => {
+export const captureDryRunPlan = (command: Promise<unknown>): Promise<Plan> => {
   runningCommands.push(command)
   return command.then(
     () => Promise.reject(new Error('the dry run has a result')),

@@ -75,13 +75,15 @@ const createResponder =
     }
 
     // The parameters of a guest script are variables at its start.
-    for (const unit of parseUnitNames(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? ''))
+    for (const unit of parseUnitNames(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? '')) {
       activeUnits.add(unit)
+    }
     for (const path of /^manifests='?([^'\n]*)/m.exec(script)?.[1]?.split(' ') ?? []) {
       machine.files.set(path, { content: Buffer.from(path), mode: 0o600 })
     }
-    if (script.includes('kubeadm init'))
+    if (script.includes('kubeadm init')) {
       activeUnits.add('kubelet.service').add('containerd.service')
+    }
     if (script.includes('etcdutl snapshot restore')) {
       machine.files.set(memberStamp, { content: Buffer.from(machine.name), mode: 0o600 })
     }

@@ -21,7 +21,7 @@ export const newStateForEachTest = (): void => {
 }
 
 /** The record of a change of this cluster. */
-export const changeOf = (
+export const buildChangeRecord = (
   cluster: Cluster,
   overrides: Partial<ChangeRecord> = {},
 ): ChangeRecord => ({

@@ -6,19 +6,24 @@ import { openPki } from '../../src/pki/pki.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { directoryWith, keepForeign, kinds, madeByOpenssl } from './foreign.js'
+import {
+  adoptOpensslCa,
+  buildKubeadmPkiFiles,
+  foreignCaKinds,
+  generateOpensslCa,
+} from './foreign.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 
 describe.skipIf(!etcdPath || !apiPath)('CAs of other tools on a real API server', () => {
   let etcd: EtcdCluster
   let api: ApiServer
-  const caByKind = new Map<string, ReturnType<typeof madeByOpenssl>>()
+  const caByKind = new Map<string, ReturnType<typeof generateOpensslCa>>()
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
-    for (const [name, kind] of Object.entries(kinds)) {
-      caByKind.set(name, madeByOpenssl(etcd.directory, kind))
+    for (const [name, kind] of Object.entries(foreignCaKinds)) {
+      caByKind.set(name, generateOpensslCa(etcd.directory, kind))
     }
 
     const clientCa = join(etcd.directory, 'clients.crt')
@@ -37,11 +42,11 @@ describe.skipIf(!etcdPath || !apiPath)('CAs of other tools on a real API server'
     await etcd?.stop()
   }, 60_000)
 
-  it.each(Object.keys(kinds))(
+  it.each(Object.keys(foreignCaKinds))(
     '%s: its certificate is accepted',
     async (name) => {
       const dir = join(etcd.directory, encodeURIComponent(name))
-      await keepForeign(dir, directoryWith(caByKind.get(name)))
+      await adoptOpensslCa(dir, buildKubeadmPkiFiles(caByKind.get(name)))
 
       const tls = { ...(await (await openPki(dir)).adminTls()), ca: etcd.authority.ca }
       const client = new KubernetesClient({

@@ -18,8 +18,13 @@ import {
 } from '../../src/pki/rotation.js'
 import { caDigest } from '../../src/render/identity.js'
 import { named, stacked } from '../render/clusters.js'
-import { directoryWith, keepForeign, kinds, madeByOpenssl } from './foreign.js'
-import { filesOf } from './read.js'
+import {
+  adoptOpensslCa,
+  buildKubeadmPkiFiles,
+  foreignCaKinds,
+  generateOpensslCa,
+} from './foreign.js'
+import { issueMachineFiles } from './read.js'
 
 let root: string
 
@@ -32,7 +37,7 @@ afterEach(() => rm(root, { recursive: true, force: true }))
 const cluster = stacked()
 
 const issueFiles = async (dir: string) => {
-  const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
+  const files = await issueMachineFiles(await openPki(dir), cluster, named(cluster, 'cp-1'))
   return (name: string): string => files.get(`/etc/kubernetes/pki/${name}`) ?? ''
 }
 
@@ -48,11 +53,11 @@ const verify = (trusted: string, presented: string): void => {
 }
 
 describe('CAs of other tools', () => {
-  it.each(Object.entries(kinds))(
+  it.each(Object.entries(foreignCaKinds))(
     '%s: signs, is renewed, copied and replaced',
     async (_, kind) => {
-      const [dir, ca] = [join(root, 'pki'), madeByOpenssl(root, kind)]
-      await keepForeign(dir, directoryWith(ca))
+      const [dir, ca] = [join(root, 'pki'), generateOpensslCa(root, kind)]
+      await adoptOpensslCa(dir, buildKubeadmPkiFiles(ca))
 
       const first = await issueFiles(dir)
       expect([first('ca.crt'), first('sa.pub')]).toEqual([ca.cert, ca.pub])
@@ -95,15 +100,15 @@ describe('CAs of other tools', () => {
   )
 
   it('names each one that cannot sign, and why', async () => {
-    const kind = kinds['P-521']
-    const [good, other] = [madeByOpenssl(root, kind), madeByOpenssl(root, kind)]
-    const limited = madeByOpenssl(root, {
+    const kind = foreignCaKinds['P-521']
+    const [good, other] = [generateOpensslCa(root, kind), generateOpensslCa(root, kind)]
+    const limited = generateOpensslCa(root, {
       ...kind,
       extensions: [...kind.extensions, 'nameConstraints=permitted;DNS:example.com'],
     })
 
     const texts = {
-      ...directoryWith(good),
+      ...buildKubeadmPkiFiles(good),
       'ca.key': undefined,
       'etcd/ca.key': other.key,
       'sa.key': 'encrypted',
@@ -123,19 +128,19 @@ describe('CAs of other tools', () => {
   })
 
   it('reads files with CRLF, and knows whether a CA may sign its successor', async () => {
-    const ca = madeByOpenssl(root, {
-      ...kinds.Ed25519,
+    const ca = generateOpensslCa(root, {
+      ...foreignCaKinds.Ed25519,
       extensions: ['basicConstraints=CA:true,pathlen:0'],
     })
     const { files } = await validateForeignCAs(
-      directoryWith({ ...ca, cert: ca.cert.trim().replaceAll('\n', '\r\n') }),
+      buildKubeadmPkiFiles({ ...ca, cert: ca.cert.trim().replaceAll('\n', '\r\n') }),
       ['ca'],
     )
 
     expect(files['ca.crt']).toBe(ca.cert)
     expect((await getCaConstraints(ca.cert)).authorities).toBe(true)
-    expect((await getCaConstraints(madeByOpenssl(root, kinds.Ed25519).cert)).authorities).toBe(
-      false,
-    )
+    expect(
+      (await getCaConstraints(generateOpensslCa(root, foreignCaKinds.Ed25519).cert)).authorities,
+    ).toBe(false)
   })
 })

@@ -14,7 +14,7 @@ const caExtensions = [
 /**
  * CAs as other tools generate them. Since Go 1.25, kubeadm's key identifier is no SHA-1 of the key.
  */
-export const kinds = {
+export const foreignCaKinds = {
   'RSA as PKCS#1, with its own key identifier': {
     key: rsa,
     extensions: [...caExtensions, `subjectKeyIdentifier=${'ab'.repeat(20)}`],
@@ -32,7 +32,7 @@ export const kinds = {
   'intermediate, with the root in its file': { key: rsa, extensions: caExtensions, hasRoot: true },
 }
 
-export const madeByOpenssl = (
+export const generateOpensslCa = (
   directory: string,
   kind: { key: string; extensions: string[]; hasRoot?: boolean },
 ) => {
@@ -76,7 +76,7 @@ export const madeByOpenssl = (
 }
 
 /** kubeadm's certificate directory, with one CA for everything. */
-export const directoryWith = ({
+export const buildKubeadmPkiFiles = ({
   cert,
   key,
   pub,
@@ -95,7 +95,7 @@ export const directoryWith = ({
   'sa.pub': pub,
 })
 
-export const keepForeign = async (dir: string, texts: Record<string, string>): Promise<void> => {
+export const adoptOpensslCa = async (dir: string, texts: Record<string, string>): Promise<void> => {
   const { files, unusable } = await validateForeignCAs(texts, caNames)
   if (unusable.length > 0) throw new Error(JSON.stringify(unusable))
   await adoptCAs(dir, files)

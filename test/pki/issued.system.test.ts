@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openPki } from '../../src/pki/pki.js'
 import { named, stacked } from '../render/clusters.js'
-import { filesOf } from './read.js'
+import { issueMachineFiles } from './read.js'
 
 const run = promisify(execFile)
 /** Issuing takes most of the time, so all tests read the same files. */
@@ -22,7 +22,7 @@ describe('certificates', () => {
   it('form chains that openssl accepts for their purpose', async () => {
     const cluster = stacked()
     const pki = await openPki(dir)
-    const files = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+    const files = await issueMachineFiles(pki, cluster, named(cluster, 'cp-1'))
     const directory = join(dir, '..', 'pem')
 
     const write = async (name: string, text: string | undefined): Promise<string> => {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { openPki } from '../../src/pki/pki.js'
 import { externalEtcd, named, stacked } from '../render/clusters.js'
-import { certificateIn, filesOf, inKubeconfig } from './read.js'
+import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './read.js'
 
 const day = 86_400_000
 /** Issuing takes most of the time, so all tests read the same files. */
@@ -21,7 +21,7 @@ afterAll(() => rm(join(dir, '..'), { recursive: true, force: true }))
 describe('files of a machine', () => {
   it('contain the same for a control plane as those of kubeadm', async () => {
     const cluster = stacked()
-    const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
+    const files = await issueMachineFiles(await openPki(dir), cluster, named(cluster, 'cp-1'))
     expect([...files.keys()]).toEqual([
       '/etc/kubernetes/admin.conf',
       '/etc/kubernetes/controller-manager.conf',
@@ -82,7 +82,7 @@ describe('files of a machine', () => {
     const pki = await openPki(dir)
 
     const names = async (name: string): Promise<string[]> => [
-      ...(await filesOf(pki, cluster, named(cluster, name))).keys(),
+      ...(await issueMachineFiles(pki, cluster, named(cluster, name))).keys(),
     ]
 
     expect(await names('lb-1')).toEqual(['/etc/haproxy/ca.crt', '/etc/quorate/cluster'])
@@ -129,7 +129,7 @@ describe('files of a machine', () => {
       etcd: { external: { endpoints: ['https://10.9.9.9:2379'], ...paths } },
     })
     const pki = await openPki(dir)
-    const files = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+    const files = await issueMachineFiles(pki, cluster, named(cluster, 'cp-1'))
 
     expect(files.get('/etc/kubernetes/pki/etcd/ca.crt')).toBe('ca of the user\n')
     expect(files.get('/etc/kubernetes/pki/apiserver-etcd-client.key')).toBe('key of the user\n')
@@ -143,7 +143,7 @@ describe('files of a machine', () => {
     // API servers read this file only at start.
     const patch = '/etc/kubernetes/patches/kube-apiserver-files+strategic.yaml'
     await writeFile(paths.caFile, 'next ca of the user\n')
-    expect((await filesOf(pki, cluster, named(cluster, 'cp-1'))).get(patch)).not.toBe(
+    expect((await issueMachineFiles(pki, cluster, named(cluster, 'cp-1'))).get(patch)).not.toBe(
       files.get(patch),
     )
 
@@ -158,9 +158,9 @@ describe('certificates', () => {
   it('have the names, usages and dates that Kubernetes requires', async () => {
     const cluster = stacked()
     const nowMs = Date.now()
-    const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-2'))
+    const files = await issueMachineFiles(await openPki(dir), cluster, named(cluster, 'cp-2'))
     const getCertificate = (name: string): X509Certificate =>
-      certificateIn(files, `/etc/kubernetes/pki/${name}.crt`)
+      getIssuedCertificate(files, `/etc/kubernetes/pki/${name}.crt`)
 
     const api = getCertificate('apiserver')
     expect(api.subject).toBe('CN=kube-apiserver')
@@ -205,7 +205,7 @@ describe('certificates', () => {
     expect(getCertificate('etcd/peer').keyUsage).toEqual(['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'])
     expect(getCertificate('etcd/peer').checkIP('10.99.0.22')).toBe('10.99.0.22')
 
-    const kubelet = certificateIn(files, '/var/lib/kubelet/pki/kubelet.crt')
+    const kubelet = getIssuedCertificate(files, '/var/lib/kubelet/pki/kubelet.crt')
     expect([kubelet.subject, kubelet.checkHost('cp-2'), kubelet.checkIP('10.99.0.22')]).toEqual([
       'O=system:nodes\nCN=system:node:cp-2',
       'cp-2',
@@ -219,7 +219,7 @@ describe('certificates', () => {
 
   it('include a key pair that signs service account tokens', async () => {
     const cluster = stacked()
-    const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
+    const files = await issueMachineFiles(await openPki(dir), cluster, named(cluster, 'cp-1'))
     const fromPrivate = createPublicKey(
       createPrivateKey(files.get('/etc/kubernetes/pki/sa.key') ?? ''),
     )
@@ -233,11 +233,11 @@ describe('kubeconfigs', () => {
   it('contain the right server for each component', async () => {
     const cluster = stacked()
     const pki = await openPki(dir)
-    const controlPlaneFiles = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+    const controlPlaneFiles = await issueMachineFiles(pki, cluster, named(cluster, 'cp-1'))
 
     const identities = Object.fromEntries(
       ['admin.conf', 'controller-manager.conf', 'scheduler.conf'].map((name) => {
-        const { certificate, server, user } = inKubeconfig(
+        const { certificate, server, user } = inspectIssuedKubeconfig(
           controlPlaneFiles.get(`/etc/kubernetes/${name}`),
         )
         return [name, [certificate.subject.replace('\n', ' '), user, server]]
@@ -260,7 +260,9 @@ describe('kubeconfigs', () => {
     })
 
     const kubeletServer = async (spec: Cluster, name: string): Promise<string> =>
-      parseServer((await filesOf(pki, spec, named(spec, name))).get('/etc/kubernetes/kubelet.conf'))
+      parseServer(
+        (await issueMachineFiles(pki, spec, named(spec, name))).get('/etc/kubernetes/kubelet.conf'),
+      )
 
     const parseServer = (text = ''): string => /server: (.*)/.exec(text)?.[1] ?? ''
     expect(await kubeletServer(cluster, 'cp-1')).toBe(localServer)
@@ -280,7 +282,7 @@ describe('kubeconfigs', () => {
 
   it('give users a revocable administrator, and quorate one that works before any role exists', async () => {
     const pki = await openPki(dir)
-    const { certificate, server } = inKubeconfig(
+    const { certificate, server } = inspectIssuedKubeconfig(
       await pki.adminKubeconfig(stacked(), 'https://127.0.0.1:9999'),
     )
 

@@ -7,7 +7,7 @@ import type { Cluster } from '../../src/model/cluster.js'
 import { renewLeaves } from '../../src/pki/leaves.js'
 import { findPki, openPki, type Pki } from '../../src/pki/pki.js'
 import { externalEtcd, named, stacked } from '../render/clusters.js'
-import { certificateIn, filesOf, inKubeconfig } from './read.js'
+import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './read.js'
 import { writeReadyKeys } from './ready.js'
 
 const day = 86_400_000
@@ -45,9 +45,9 @@ describe('the second run', () => {
     await writeReadyKeys(dir)
     const before = stacked()
     const pki = await openPki(dir)
-    const previousFiles = await filesOf(pki, before, named(before, 'cp-1'))
+    const previousFiles = await issueMachineFiles(pki, before, named(before, 'cp-1'))
     const after = stacked({ endpoint: { address: '10.99.0.99', port: 6443 } })
-    const currentFiles = await filesOf(pki, after, named(after, 'cp-1'))
+    const currentFiles = await issueMachineFiles(pki, after, named(after, 'cp-1'))
     const changedPaths = [...currentFiles]
       .filter(([path, content]) => previousFiles.get(path) !== content)
       .map(([path]) => path)
@@ -57,7 +57,7 @@ describe('the second run', () => {
       '/etc/kubernetes/pki/apiserver.key',
     ])
     expect(
-      certificateIn(currentFiles, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99'),
+      getIssuedCertificate(currentFiles, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99'),
     ).toBe('10.99.0.99')
   })
 
@@ -71,7 +71,7 @@ describe('the second run', () => {
       path = '/etc/kubernetes/pki/apiserver.crt',
     ): Promise<string | undefined> =>
       (
-        await filesOf(
+        await issueMachineFiles(
           await openPki(dir, { now: () => Date.now() + afterDays * day }),
           cluster,
           named(cluster, machine),
@@ -95,10 +95,10 @@ describe('the second run', () => {
     const path = '/etc/kubernetes/pki/apiserver-etcd-client.crt'
 
     const read = async (cluster: Cluster) => {
-      const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
+      const files = await issueMachineFiles(await openPki(dir), cluster, named(cluster, 'cp-1'))
       return [
-        certificateIn(files, path).validTo,
-        certificateIn(files, '/etc/kubernetes/pki/etcd/ca.crt').validTo,
+        getIssuedCertificate(files, path).validTo,
+        getIssuedCertificate(files, '/etc/kubernetes/pki/etcd/ca.crt').validTo,
       ]
     }
 
@@ -123,7 +123,7 @@ describe('the second run', () => {
     const cluster = stacked()
     const laterMs = Date.now() + 10 * day
     const read = async (nowMs = laterMs): Promise<Map<string, string>> =>
-      filesOf(await openPki(dir, { now: () => nowMs }), cluster, named(cluster, 'cp-1'))
+      issueMachineFiles(await openPki(dir, { now: () => nowMs }), cluster, named(cluster, 'cp-1'))
 
     const before = await read(Date.now())
     expect(await read()).toEqual(before)
@@ -148,7 +148,7 @@ describe('the second run', () => {
   it('does not issue certificates again and again after a renewal with a clock in the future', async () => {
     const [cluster, nowMs] = [stacked(), Date.now()]
     const read = async (atMs: number) =>
-      filesOf(await openPki(dir, { now: () => atMs }), cluster, named(cluster, 'w-1'))
+      issueMachineFiles(await openPki(dir, { now: () => atMs }), cluster, named(cluster, 'w-1'))
 
     await renewLeaves(dir, nowMs + 400 * day)
     const first = await read(nowMs)
@@ -227,7 +227,7 @@ describe('stored keys', () => {
         expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(now)
       }
 
-      expect(inKubeconfig(await later?.adminKubeconfig(cluster, 'https://x')).user).toBe(
+      expect(inspectIssuedKubeconfig(await later?.adminKubeconfig(cluster, 'https://x')).user).toBe(
         'kubernetes-admin',
       )
       expect(

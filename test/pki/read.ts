@@ -10,20 +10,20 @@ import type { Pki } from '../../src/pki/pki.js'
 
 const run = promisify(execFile)
 
-export const filesOf = async (
+export const issueMachineFiles = async (
   pki: Pki,
   cluster: Cluster,
   machine: MachineSpec,
 ): Promise<Map<string, string>> =>
   new Map((await pki.filesFor(cluster, machine)).map((file) => [file.path, String(file.content)]))
 
-export const certificateIn = (files: Map<string, string>, path: string): X509Certificate => {
+export const getIssuedCertificate = (files: Map<string, string>, path: string): X509Certificate => {
   const text = files.get(path)
   if (text === undefined) throw new Error(`no ${path} among ${[...files.keys()].join(' ')}`)
   return new X509Certificate(text)
 }
 
-export const inKubeconfig = (
+export const inspectIssuedKubeconfig = (
   text: string | undefined,
 ): { certificate: X509Certificate; server: string; user: string } => {
   const config = parse(text ?? '') as {
@@ -45,7 +45,7 @@ export const inKubeconfig = (
  * Whether a client with these trusted CAs accepts a certificate, together with the ones that are
  * sent with it. Writes files to `directory`.
  */
-export const acceptedBy = async (
+export const verifyWithOpenssl = async (
   directory: string,
   trusted: string | undefined,
   presented: string | undefined,

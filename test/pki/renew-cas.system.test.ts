@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { openPki } from '../../src/pki/pki.js'
 import { renewCAs } from '../../src/pki/renew-cas.js'
 import { externalEtcd } from '../render/clusters.js'
-import { acceptedBy } from './read.js'
+import { verifyWithOpenssl } from './read.js'
 import { day, dir, files, newKeysForEachTest, pkiDir, root } from './renewal-fixture.js'
 
 newKeysForEachTest()
@@ -23,7 +23,7 @@ const acceptsEach = async (
   const results: boolean[] = []
   for (const [name, leaf] of Object.entries(leaves)) {
     results.push(
-      await acceptedBy(
+      await verifyWithOpenssl(
         root,
         trusting.get(`${pkiDir}/${name}.crt`),
         presenting.get(`${pkiDir}/${leaf}.crt`),
@@ -79,6 +79,6 @@ it('renews the certificates of a hosted control plane, which last as long as the
   )
   // Workers with either CA accept it.
   for (const secret of [before, after]) {
-    expect(await acceptedBy(root, secret['ca.crt'], after['apiserver.crt'])).toBe(true)
+    expect(await verifyWithOpenssl(root, secret['ca.crt'], after['apiserver.crt'])).toBe(true)
   }
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach } from 'vitest'
 import { openPki } from '../../src/pki/pki.js'
 import { named, stacked } from '../render/clusters.js'
-import { filesOf } from './read.js'
+import { issueMachineFiles } from './read.js'
 
 export const day = 86_400_000
 export const pkiDir = '/etc/kubernetes/pki'
@@ -14,7 +14,11 @@ export let dir = ''
 /** Files of a control plane. CAs are created with the first ones. */
 export const files = async (nowMs = Date.now()): Promise<Map<string, string>> => {
   const cluster = stacked()
-  return filesOf(await openPki(dir, { now: () => nowMs }), cluster, named(cluster, 'cp-1'))
+  return issueMachineFiles(
+    await openPki(dir, { now: () => nowMs }),
+    cluster,
+    named(cluster, 'cp-1'),
+  )
 }
 
 export const newKeysForEachTest = (): void => {

@@ -12,7 +12,7 @@ export let root: string
 export let dir: string
 
 /** Files of one machine in the current phase. */
-export const filesOf = async (name = 'cp-1'): Promise<Map<string, string>> =>
+export const issueCurrentFiles = async (name = 'cp-1'): Promise<Map<string, string>> =>
   new Map(
     (await (await openPki(dir)).filesFor(cluster, named(cluster, name))).map((file) => [
       file.path,

@@ -4,10 +4,10 @@ import { splitPemBlocks } from '../../src/base/pem.js'
 import { exportCAs, replaceCAs } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, endRotation, enterPhase, isSuccessor } from '../../src/pki/rotation.js'
-import { acceptedBy } from './read.js'
+import { verifyWithOpenssl } from './read.js'
 import {
   dir,
-  filesOf,
+  issueCurrentFiles,
   leaves,
   names,
   newKeysForEachTest,
@@ -18,16 +18,16 @@ import {
 newKeysForEachTest()
 
 const accepts = (trusted: string | undefined, presented: string | undefined): Promise<boolean> =>
-  acceptedBy(root, trusted, presented)
+  verifyWithOpenssl(root, trusted, presented)
 
 describe('a rotation', () => {
   it('keeps all components connected in every phase, while machines change one after another', async () => {
-    const states = [await filesOf()]
+    const states = [await issueCurrentFiles()]
     const rotation = await beginRotation(dir, names)
     for (const phase of ['trust', 'issue', 'forget'] as const) {
       expect(await enterPhase(dir, rotation, phase, Date.now())).toBe(true)
       expect(await enterPhase(dir, rotation, phase, Date.now()), 'the second time').toBe(false)
-      states.push(await filesOf())
+      states.push(await issueCurrentFiles())
     }
 
     for (const [i, state] of states.entries()) {
@@ -99,9 +99,9 @@ describe('a rotation', () => {
     await openPki(other)
     expect(isAfter(third, await exportCAs(other))).toBe(false)
     // Pods that started before the first of two rotations.
-    expect(await accepts(first['ca.crt'], (await filesOf()).get(`${pkiDir}/apiserver.crt`))).toBe(
-      true,
-    )
+    expect(
+      await accepts(first['ca.crt'], (await issueCurrentFiles()).get(`${pkiDir}/apiserver.crt`)),
+    ).toBe(true)
 
     const stale = join(root, 'stale')
     await openPki(stale)

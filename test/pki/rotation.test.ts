@@ -13,7 +13,14 @@ import {
   type RotationPhase,
   readUnfinishedRotation,
 } from '../../src/pki/rotation.js'
-import { dir, filesOf, names, newKeysForEachTest, pkiDir, root } from './rotation-fixture.js'
+import {
+  dir,
+  issueCurrentFiles,
+  names,
+  newKeysForEachTest,
+  pkiDir,
+  root,
+} from './rotation-fixture.js'
 
 newKeysForEachTest()
 
@@ -43,7 +50,7 @@ describe('a rotation', () => {
     const rotation = await beginRotation(dir, names)
     for (const phase of ['trust', 'issue'] as const) {
       await enterPhase(dir, rotation, phase, Date.now())
-      const files = await filesOf()
+      const files = await issueCurrentFiles()
       for (const name of names) {
         const [cert = ''] = splitPemBlocks(files.get(`${pkiDir}/${name}.crt`) ?? '')
         const [key = ''] = splitPemBlocks(files.get(`${pkiDir}/${name}.key`) ?? '')
@@ -59,7 +66,7 @@ describe('a rotation', () => {
 
   it('restarts components only when they would not notice a change', async () => {
     const patches = async (): Promise<(string | undefined)[]> => {
-      const files = await filesOf()
+      const files = await issueCurrentFiles()
       return ['etcd', 'kube-apiserver', 'kube-controller-manager'].map((component) =>
         files.get(`/etc/kubernetes/patches/${component}-files+strategic.yaml`),
       )
@@ -100,9 +107,9 @@ describe('a rotation', () => {
       if (phase === 'forget') {
         await cp(join(before, 'authorities/ca.key'), join(dir, 'authorities/ca.key'))
       }
-      await filesOf()
+      await issueCurrentFiles()
       await enterPhase(dir, (await readUnfinishedRotation(dir)) ?? {}, phase, Date.now())
-      await filesOf()
+      await issueCurrentFiles()
     }
 
     await endRotation(dir)
@@ -114,12 +121,14 @@ describe('a rotation', () => {
 it('replaces the key for service accounts, and accepts both until the last phase', async () => {
   await openPki(dir)
   const rotation = await beginRotation(dir, ['sa'])
-  const keys: string[][] = [splitPemBlocks((await filesOf()).get(`${pkiDir}/sa.pub`) ?? '')]
+  const keys: string[][] = [
+    splitPemBlocks((await issueCurrentFiles()).get(`${pkiDir}/sa.pub`) ?? ''),
+  ]
 
   for (const phase of ['trust', 'issue', 'forget'] as const) {
     expect(await enterPhase(dir, rotation, phase, Date.now())).toBe(true)
 
-    const files = await filesOf()
+    const files = await issueCurrentFiles()
     const accepted = splitPemBlocks(files.get(`${pkiDir}/sa.pub`) ?? '')
     const [signing = ''] = splitPemBlocks(files.get(`${pkiDir}/sa.key`) ?? '')
     expect(createPublicKey(signing).equals(createPublicKey(accepted[0] ?? ''))).toBe(true)

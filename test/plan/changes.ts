@@ -135,7 +135,7 @@ const buildStages = (
  * Plans a change with the observations that operate/change/engine.ts and serving.ts make in this
  * situation.
  */
-export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change => {
+export const planSituation = ({ command, topology, balancer, isLab, hosts }): Change => {
   const namedHosts = hosts.map((host, i) => ({
     ...host,
     name: `m-${i}`,
@@ -191,8 +191,9 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   for (const { id, needs } of slots) {
     const ancestors = new Set<string>()
     for (const need of needs) {
-      if (!ancestors.has(need))
+      if (!ancestors.has(need)) {
         for (const step of [need, ...(predecessors.get(need) ?? [])]) ancestors.add(step)
+      }
     }
     predecessors.set(id, ancestors)
   }

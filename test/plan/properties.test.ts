@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Slot } from '../../src/plan/expand.js'
-import { type Change, changeOf, commands, situations } from './changes.js'
+import { type Change, commands, planSituation, situations } from './changes.js'
 
 /** The phases after which a new machine passes a check. */
 const servedBy: Record<string, string[]> = {
@@ -124,7 +124,7 @@ const rules: Record<string, (change: Change) => string[]> = {
 describe('the plan for every topology, role and state of a machine', () => {
   it.each(commands)('follows the rules in %s', (command) => {
     const property = fc.property(situations(command), (situation) => {
-      const change = changeOf(situation)
+      const change = planSituation(situation)
       const violations = Object.entries(rules).flatMap(([rule, findViolations]) =>
         findViolations(change).map((steps) => `${rule}: ${steps}`),
       )

@@ -7,11 +7,11 @@ import { loadClusterOrDefault } from '../../src/operate/access/load.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
-import { expectProven } from '../e2e/proven.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 import { findHelm } from '../in-use/helm.js'
 import type { Plugin } from './plugins.js'
 
-export const patience = { timeout: 180_000, interval: 1000 }
+export const waitOptions = { timeout: 180_000, interval: 1000 }
 
 const labels = { app: 'web' }
 
@@ -54,7 +54,7 @@ const web = {
  * The example of a plugin in a lab, with an application. Adds the tests that all plugins share;
  * each needs the one before.
  */
-export const exampleInLab = async (plugin: Plugin) => {
+export const testExampleInLab = async (plugin: Plugin) => {
   const name = `t-${plugin.name}`
   const lab = clusters(name)
   const options = {
@@ -104,7 +104,7 @@ export const exampleInLab = async (plugin: Plugin) => {
 
   const expectWorking = async (): Promise<void> => {
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
-    await vi.waitFor(async () => expectConnected(await pods()), patience)
+    await vi.waitFor(async () => expectConnected(await pods()), waitOptions)
 
     // After a power loss, `up` does not wait for the readiness probes of the plugin on control
     // planes.
@@ -144,7 +144,7 @@ export const exampleInLab = async (plugin: Plugin) => {
     expect([0, 4], err).toContain(exit)
 
     const report = JSON.parse(out)
-    expectProven(
+    expectFaultsVerified(
       report,
       quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
     )

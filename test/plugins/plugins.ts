@@ -56,7 +56,7 @@ const valueOverrides = {
  * that of the example, with the path of the chart in place of its repository. The first call on a
  * computer compiles it.
  */
-export const pluginOf = async (name: PluginName) => {
+export const ensurePlugin = async (name: PluginName) => {
   const { spec } = parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8'))
   const [{ repository, chart, version: chartVersion, values, ...release }] = spec.addons.charts
   const version = chartVersion.replace(/^v/, '')
@@ -88,4 +88,4 @@ export const pluginOf = async (name: PluginName) => {
   }
 }
 
-export type Plugin = Awaited<ReturnType<typeof pluginOf>>
+export type Plugin = Awaited<ReturnType<typeof ensurePlugin>>

@@ -19,9 +19,9 @@ import { defaults } from '../../src/config/defaults.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
 import { fast, named, stacked } from '../render/clusters.js'
-import { findPrograms } from './programs.js'
+import { findRealBinaries } from './binaries.js'
 
-const { bin = '' } = await findPrograms()
+const { bin = '' } = await findRealBinaries()
 const kubeadm = join(bin, 'kubeadm')
 if (!existsSync(kubeadm)) console.warn('SKIPPED: no kubeadm in the bundle')
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { packageScript } from '../../src/machine/package-script.js'
 import { parsePackageUpdate } from '../../src/steps/balancer-packages.js'
-import { mayUnshare, runInside } from './inside.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
 /** A package with one binary and one configuration file. */
 const spec = (name: string, version: string, binary: string) => `Name: ${name}
@@ -83,7 +83,7 @@ python3 -m http.server --bind 127.0.0.1 --directory /repo 8080 > /dev/null 2>&1 
 until curl -s --noproxy '*' -o /dev/null http://127.0.0.1:8080; do sleep 0.1; done
 for step in ${Object.keys(steps).join(' ')}; do echo "== $step"; bash --posix /steps/$step 2>&1; echo "exit $?"; done`
 
-    const { output } = await runInside(
+    const { output } = await runInSandbox(
       '/',
       files,
       ['env', '-i', 'PATH=/usr/sbin:/usr/bin', 'sh', '-c', script],

@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process'
 import { diffLines } from 'diff'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { corrected } from '../../bench/consequences/corrected.js'
+import { withCorrections } from '../../bench/consequences/corrected.js'
 import { parseCorrection } from '../../src/doctor/correction.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
-import { directories } from '../doctor/folders.js'
+import { useFileDirectories } from '../doctor/run-doctor.js'
 import { diagnose } from '../doctor/samples.js'
-import { hasProgram, mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+import { findRealBinaries } from './binaries.js'
+import { hasBinaryInRoot, mayUnshare, runInSandbox } from './inside.js'
 
 /**
  * Files are put together from lines that people write. QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS
@@ -20,7 +20,7 @@ const settings = {
   endOnFailure: true,
 }
 
-const { root } = await findPrograms()
+const { root } = await findRealBinaries()
 
 /** A text with one of the alternatives of each `«a|b»`. Lines that become empty are left out. */
 const arbitraryVariant = (pattern: string) =>
@@ -115,7 +115,7 @@ Description=Kubernetes
 «Restart=no|Restart=on-success\nRestartSec=5|»
 `
 
-const createDirectory = directories()
+const createDirectory = useFileDirectories()
 const mountedDirectory = createDirectory({})
 
 const newKey =
@@ -156,21 +156,21 @@ const configs = [
   { name: 'etcd.conf', pattern: etcd, argv: ['/bin/sh', '-c', runEtcd] },
 ]
 
-describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
+describe.skipIf(!mayUnshare() || !hasBinaryInRoot(root, '/usr/sbin/keepalived'))(
   'with all corrections',
   () => {
     it.each(configs)(
       '$name is still accepted, has no new finding, and is otherwise unchanged',
       async ({ name, pattern, argv }) => {
         const run = (text: string) =>
-          runInside(root, { [`/${name}`]: text }, argv, { programs: mountedDirectory })
+          runInSandbox(root, { [`/${name}`]: text }, argv, { programs: mountedDirectory })
 
         const listFindings = (text: string) => diagnose([{ path: name, text }]).findings
         let changedCount = 0
         const property = fc.asyncProperty(arbitraryVariant(pattern), async (text) => {
           fc.pre((await run(text)).exit === 0)
           const findings = listFindings(text)
-          const correctedText = corrected(
+          const correctedText = withCorrections(
             text,
             ...findings.map(({ correction }) => correction),
           ).replace(/ADDRESS-(\d)/g, '192.0.2.10$1')

@@ -1,38 +1,42 @@
 import { describe, expect, it } from 'vitest'
-import { closed, findingsAmong, virtualServer } from '../doctor/anonymous-files.js'
 import {
+  anonymousAuthDisabled,
+  listFileFindings,
+  virtualServer,
+} from '../doctor/anonymous-files.js'
+import {
+  buildConfigPair,
   cases,
-  correctedPair,
-  findingsIn,
-  findingsOfPair,
+  correctPair,
+  diagnosePair,
   keepalivedConf,
-  pairOf,
+  listKeepalivedFindings,
   processScript,
   requestScript,
-  sound,
-} from '../doctor/keepalived-files.js'
-import { hasProgram, mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+  validKeepalivedParts,
+} from '../doctor/keepalived/configs.js'
+import { findRealBinaries } from './binaries.js'
+import { hasBinaryInRoot, mayUnshare, runInSandbox } from './inside.js'
 
-const { root } = await findPrograms()
+const { root } = await findRealBinaries()
 
 const check = (text: string) =>
-  runInside(root, { '/keepalived.conf': text }, [
+  runInSandbox(root, { '/keepalived.conf': text }, [
     '/usr/sbin/keepalived',
     '-t',
     '-f',
     '/keepalived.conf',
   ])
 
-const validConfig = keepalivedConf(sound)
+const validConfig = keepalivedConf(validKeepalivedParts)
 
-describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
+describe.skipIf(!mayUnshare() || !hasBinaryInRoot(root, '/usr/sbin/keepalived'))(
   'doctor and the real keepalived',
   () => {
     it.each(cases)(
       'keepalived accepts the correction of $rule without a warning',
       async ({ parts, holder }) => {
-        expect(await check(correctedPair(pairOf(parts, holder))[0])).toEqual({
+        expect(await check(correctPair(buildConfigPair(parts, holder))[0])).toEqual({
           exit: 0,
           output: '',
         })
@@ -46,20 +50,20 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
         instance: ['advert_int 5'],
       }
 
-      const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
+      const findings = diagnosePair(buildConfigPair(parts)).filter(({ host }) => host === 'lb-1')
       expect(findings).toHaveLength(5)
 
       for (const order of [(list) => list, (list) => list.toReversed()]) {
-        const correctedConfigs = correctedPair(pairOf(parts), order)
+        const correctedConfigs = correctPair(buildConfigPair(parts), order)
         expect(await check(correctedConfigs[0])).toEqual({ exit: 0, output: '' })
-        expect(findingsOfPair(correctedConfigs)).toEqual([])
+        expect(diagnosePair(correctedConfigs)).toEqual([])
       }
     })
 
     it('keepalived accepts the check for API servers that refuse anonymous requests', async () => {
-      const [{ correction }] = findingsAmong({
+      const [{ correction }] = listFileFindings({
         'keepalived.conf': virtualServer('TCP_CHECK {\nconnect_timeout 2\n}'),
-        ...closed,
+        ...anonymousAuthDisabled,
       })
 
       expect(correction).toContain('    status_code 200 401')
@@ -114,7 +118,7 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
     ])('both agree about %s', async (_, text, rule, output) => {
       expect((await check(text)).output).toMatch(output)
       expect(
-        findingsIn({ '': { 'keepalived.conf': text } }).map((finding) => finding.rule),
+        listKeepalivedFindings({ '': { 'keepalived.conf': text } }).map((finding) => finding.rule),
       ).toEqual(rule ? [`keepalived/${rule}`] : [])
     })
   },

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { writeImage } from '../../src/bundle/oci-image.js'
 import { guestScript } from '../../src/machine/guest-script.js'
-import { mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+import { findRealBinaries } from './binaries.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
-const { root, bin } = await findPrograms()
+const { root, bin } = await findRealBinaries()
 const canRun = mayUnshare() && bin !== undefined
 
 if (!canRun) {
@@ -65,7 +65,7 @@ until ctr version > /dev/null 2>&1; do kill -0 $! || { cat /run/log; exit 1; }; 
 base64 -d /image > /run/image.tar
 for step in 1 2 3 4; do sh /$step || exit; echo "$step $(ctr --namespace k8s.io images ls | tail -n 1)"; done`
 
-    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], {
+    const { exit, output } = await runInSandbox(root, files, ['/bin/sh', '-c', steps], {
       programs: bin ?? '',
     })
     expect(exit, output).toBe(0)

@@ -9,12 +9,12 @@ import { dirname, join } from 'node:path'
  * are in temporary namespaces.
  */
 
-export interface Ran {
+export interface SandboxResult {
   exit: number
   output: string
 }
 
-export const hasProgram = (root: string, path: string): boolean => existsSync(join(root, path))
+export const hasBinaryInRoot = (root: string, path: string): boolean => existsSync(join(root, path))
 
 const quote = (arg: string): string => `'${arg.replaceAll("'", "'\\''")}'`
 
@@ -23,12 +23,12 @@ const quote = (arg: string): string => `'${arg.replaceAll("'", "'\\''")}'`
  * An overlay in memory takes all writes. There is one interface, host0, with the given address.
  * `programs` is a local directory that is mounted at /programs.
  */
-export const runInside = async (
+export const runInSandbox = async (
   root: string,
   files: Record<string, string>,
   argv: string[],
   options: { address?: string; programs?: string; timeoutMs?: number } = {},
-): Promise<Ran> => {
+): Promise<SandboxResult> => {
   const scratch = mkdtempSync(join(tmpdir(), 'quorate-real-'))
   try {
     for (const [path, content] of Object.entries(files)) {
@@ -55,7 +55,7 @@ exec chroot memory/root ${argv.map(quote).join(' ')}
 `
 
     writeFileSync(join(scratch, 'run'), script)
-    return await new Promise<Ran>((resolve) => {
+    return await new Promise<SandboxResult>((resolve) => {
       execFile(
         'unshare',
         [

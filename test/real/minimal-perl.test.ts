@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { findBundle } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { guestFile, packageFile } from '../../src/package.js'
-import { mayUnshare, runInside } from './inside.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
 const rootfs = (await findBundle({ kubernetesVersion: defaults.kubernetesVersion }))?.rootfs
 
@@ -17,7 +17,7 @@ it.skipIf(!rootfs || !mayUnshare())(
     const files = Object.fromEntries(perlScripts.map((path) => [`/guest/${path}`, guestFile(path)]))
     const script = `rm -r /usr/lib/*/perl /usr/share/perl; for file in ${Object.keys(files).join(' ')}; do perl -c $file; done 2>&1 | grep -v 'syntax OK'; perl /guest/preflight/latency.pl /tmp`
 
-    expect((await runInside(rootfs, files, ['/bin/sh', '-c', script])).output).toMatch(
+    expect((await runInSandbox(rootfs, files, ['/bin/sh', '-c', script])).output).toMatch(
       /^latency [1-9]\d*\n$/,
     )
   },

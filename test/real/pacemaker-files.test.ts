@@ -15,7 +15,7 @@ import {
   quorumWatchScript,
 } from '../../src/virtual-ip/pacemaker/names.js'
 import { colocated, named } from '../render/clusters.js'
-import { mayUnshare, runInside } from './inside.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
 const canRun = mayUnshare()
 if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
@@ -103,7 +103,7 @@ describe.skipIf(!canRun).each(['bookworm', 'trixie'])(
         ...extraFiles,
       }
 
-      return runInside(join(dir, 'root'), files, ['/bin/bash', '-ec', script], {
+      return runInSandbox(join(dir, 'root'), files, ['/bin/bash', '-ec', script], {
         address: machine.address,
         timeoutMs: 90_000,
       })

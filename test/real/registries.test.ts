@@ -7,14 +7,14 @@ import { containerdFiles } from '../../src/render/containerd.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
 import { pullDirectories } from '../../src/steps/pull-settings.js'
-import { directories } from '../image/images.js'
+import { useTempDirectories } from '../image/images.js'
 import { login, privateRegistry, registryConfig } from '../image/private-registry.js'
-import { named, podCidrOf, stacked } from '../render/clusters.js'
-import { mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+import { getTestPodCidr, named, stacked } from '../render/clusters.js'
+import { findRealBinaries } from './binaries.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
-const { bin } = await findPrograms()
-const directory = directories()
+const { bin } = await findRealBinaries()
+const directory = useTempDirectories()
 const hosts = ['private.test', 'token.test', 'open.test', 'mirror.test']
 
 /**
@@ -133,7 +133,7 @@ pull() {
 }
 ${steps}`
 
-  const { output } = await runInside(
+  const { output } = await runInSandbox(
     '/',
     { ...serverFiles, ...files, ...userFiles },
     ['/bin/sh', '-c', script],
@@ -332,7 +332,7 @@ it.skipIf(!mayUnshare())(
 
     const script =
       'sh /remove && sh /facts | grep -o "/etc/quorate.*"; ls /etc/quorate/registries /var/lib/quorate/written/etc/quorate | xargs'
-    const { output } = await runInside('/', files, ['/bin/sh', '-c', script])
+    const { output } = await runInSandbox('/', files, ['/bin/sh', '-c', script])
     expect(output).toBe(
       `${keptFile}\n/etc/quorate/registries: b.test /var/lib/quorate/written/etc/quorate:\n`,
     )
@@ -348,7 +348,7 @@ it.skipIf(!mayUnshare())(
       '/owner': guestScript('observe/owner.sh'),
     }
 
-    expect((await runInside('/', files, ['/bin/sh', '/owner'])).output).toContain(
+    expect((await runInSandbox('/', files, ['/bin/sh', '/owner'])).output).toContain(
       `applied ${record}\n`,
     )
   },
@@ -364,7 +364,7 @@ describe.skipIf(!mayUnshare())('extra ports', () => {
   ]
 
   const renderFiles = (cluster: Cluster, prefix: string) =>
-    networkFiles(cluster, named(cluster, 'w-1'), podCidrOf).map(({ path, content }) => [
+    networkFiles(cluster, named(cluster, 'w-1'), getTestPodCidr).map(({ path, content }) => [
       `${prefix}${path}`,
       String(content),
     ])
@@ -391,7 +391,7 @@ open() { perl -MIO::Socket::INET -le 'print join " ", grep { my $server = IO::So
 firewall with open; open 10.99.0.31; open 192.168.7.1; firewall without open; open 10.99.0.31
 firewall with open; firewall with close; open 10.99.0.31`
 
-    const { output } = await runInside('/', files, ['/bin/sh', '-c', script], {
+    const { output } = await runInSandbox('/', files, ['/bin/sh', '-c', script], {
       address: '10.99.0.31',
     })
     expect(output.trim().split('\n')).toEqual(['8001 8002 8003', '8002 8003 8004', '8003', '8003'])

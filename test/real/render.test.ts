@@ -26,21 +26,21 @@ import { renderNodeLocal } from '../../src/render/node-local.js'
 import { networkUnit } from '../../src/render/routes.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { colocated, externalEtcd, fast, named, stacked } from '../render/clusters.js'
-import { hasProgram, mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+import { findRealBinaries } from './binaries.js'
+import { hasBinaryInRoot, mayUnshare, runInSandbox } from './inside.js'
 
 /**
  * Tests every rendered file with the binary that reads it, because golden files do not show that
  * the binary accepts them.
  */
 
-const { root, bin } = await findPrograms()
+const { root, bin } = await findRealBinaries()
 const canRun = mayUnshare()
 if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
 
 const withSystemBinary = (path: string) => {
-  if (canRun && !hasProgram(root, path)) console.warn(`SKIPPED: no ${path} in ${root}`)
-  return it.skipIf(!canRun || !hasProgram(root, path))
+  if (canRun && !hasBinaryInRoot(root, path)) console.warn(`SKIPPED: no ${path} in ${root}`)
+  return it.skipIf(!canRun || !hasBinaryInRoot(root, path))
 }
 
 const withBundleBinary = (name: string) => {
@@ -102,7 +102,7 @@ describe('haproxy', () => {
       [haproxySessionsPath]: guestFile('haproxy/shutdown-sessions.lua'),
     }
 
-    const { exit, output } = await runInside(root, files, [
+    const { exit, output } = await runInSandbox(root, files, [
       '/usr/sbin/haproxy',
       '-c',
       '-V',
@@ -147,7 +147,8 @@ describe('haproxy', () => {
       }
 
       expect(
-        (await runInside(root, files, ['/usr/sbin/haproxy', '-c', '-f', haproxyConfigPath])).exit,
+        (await runInSandbox(root, files, ['/usr/sbin/haproxy', '-c', '-f', haproxyConfigPath]))
+          .exit,
       ).toBe(1)
     },
   )
@@ -155,7 +156,7 @@ describe('haproxy', () => {
 
 describe('keepalived', () => {
   const check = (config: string, address = '10.99.0.11') =>
-    runInside(
+    runInSandbox(
       root,
       {
         [keepalivedConfigPath]: config,
@@ -215,7 +216,12 @@ describe('keepalived', () => {
 
 describe('nginx', () => {
   const check = (config: string) =>
-    runInside(root, { [nginxConfigPath]: config }, ['/usr/sbin/nginx', '-t', '-c', nginxConfigPath])
+    runInSandbox(root, { [nginxConfigPath]: config }, [
+      '/usr/sbin/nginx',
+      '-t',
+      '-c',
+      nginxConfigPath,
+    ])
 
   const nginx = { balancer: 'nginx-keepalived' } as const
 
@@ -247,7 +253,7 @@ describe('kubeadm', () => {
     withBundleBinary('kubeadm')(`accepts the file of ${description}`, async () => {
       const config = renderKubeadmConfig(cluster, named(cluster, name), fast, { lab })
       const argv = ['/programs/kubeadm', 'config', 'validate', '--config', kubeadmConfigPath]
-      const { exit, output } = await runInside(root, { [kubeadmConfigPath]: config }, argv, {
+      const { exit, output } = await runInSandbox(root, { [kubeadmConfigPath]: config }, argv, {
         programs: bin ?? '',
       })
 
@@ -263,7 +269,7 @@ describe('kubeadm', () => {
     )
     const script = `${phases.join(' && ')} && cat /etc/kubernetes/manifests/*.yaml`
 
-    const { exit, output } = await runInside(
+    const { exit, output } = await runInSandbox(
       root,
       { ...certificates, ...files },
       ['/bin/sh', '-c', script],
@@ -303,7 +309,7 @@ describe('kubeadm', () => {
     async () => {
       const script = `/programs/kubeadm certs check-expiration --config ${kubeadmConfigPath}`
       const config = renderKubeadmConfig(stacked(), named(stacked(), 'cp-1'), fast, { lab: true })
-      const { exit, output } = await runInside(
+      const { exit, output } = await runInSandbox(
         root,
         { ...certificates, [kubeadmConfigPath]: config },
         ['/bin/sh', '-c', script],
@@ -353,7 +359,7 @@ done
 /programs/etcdctl --endpoints https://127.0.0.1:2379 --cacert ${pki}/ca.crt --command-timeout 1s endpoint health; echo without certificate: $?
 kill %1 2>/dev/null; grep -E 'heartbeat-interval|feature|quota-backend' /tmp/log | head -5`
 
-      const { output } = await runInside(
+      const { output } = await runInSandbox(
         root,
         { ...certificates, [etcdConfigPath]: config },
         ['/bin/bash', '-c', script],
@@ -375,7 +381,7 @@ describe('containerd', () => {
   withBundleBinary('containerd')('reads its file in a lab', async () => {
     const path = containerdConfigPath({ lab: true })
     const argv = ['/programs/containerd', '--config', path, 'config', 'dump']
-    const { exit, output } = await runInside(
+    const { exit, output } = await runInSandbox(
       root,
       { [path]: renderContainerdConfig({ lab: true }) },
       argv,
@@ -411,7 +417,7 @@ until ctr version >/dev/null 2>&1; do kill -0 $! 2>/dev/null || { grep ^containe
 ctr plugins ls | grep 'grpc.v1 *cri '; cat ${mainConfigPath}; ls /etc/containerd`
 
     return (
-      await runInside(root, { ...files, ...userFiles }, ['/bin/sh', '-c', script], {
+      await runInSandbox(root, { ...files, ...userFiles }, ['/bin/sh', '-c', script], {
         programs: bin ?? '',
       })
     ).output
@@ -519,7 +525,7 @@ describe('systemd', () => {
         'systemd-analyze verify --man=no default.target',
       ]
 
-      return (await runInside(root, allFiles, ['/bin/sh', '-c', script.join('\n')])).output
+      return (await runInSandbox(root, allFiles, ['/bin/sh', '-c', script.join('\n')])).output
     }
 
     for (const [cluster, name] of clusters) expect(await boot(cluster, name)).not.toMatch(/cycle/)
@@ -562,7 +568,7 @@ describe('systemd', () => {
           '#!/bin/sh\n',
         ]),
       )
-      const { exit, output } = await runInside(root, { ...stubs, ...files }, argv)
+      const { exit, output } = await runInSandbox(root, { ...stubs, ...files }, argv)
       const relevantLines = output
         .split('\n')
         .filter((line) => /quorate|haproxy|keepalived|nginx|kubelet|containerd|etcd/.test(line))
@@ -583,7 +589,7 @@ describe('systemd', () => {
 
       // systemd reports commands that do not exist, such as /usr/bin/kubelet. As process 1 it would
       // not print them.
-      const { output } = await runInside(root, files, [
+      const { output } = await runInSandbox(root, files, [
         '/bin/sh',
         '-c',
         'systemd-analyze verify --man=no kubelet.service; echo end',
@@ -613,7 +619,10 @@ describe('the facts of a host', () => {
       'preflight/facts.sh',
       Object.fromEntries(names.map((name) => [name, ''])),
     )
-    const { output } = await runInside(root, { '/facts': facts, ...files }, ['/bin/sh', '/facts'])
+    const { output } = await runInSandbox(root, { '/facts': facts, ...files }, [
+      '/bin/sh',
+      '/facts',
+    ])
 
     return output.split('\n')
   }
@@ -674,7 +683,7 @@ ${unitCommand(networkUnit)} && (${show}) > /tmp/first && ls -i /etc/hosts > /tmp
 ${unitCommand(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp - /tmp/inode && cmp /tmp/first /tmp/second && cat /tmp/first`
 
       const allFiles = { ...files, '/etc/hosts': stale }
-      const { exit, output } = await runInside(root, allFiles, ['/bin/sh', '-c', script], {
+      const { exit, output } = await runInSandbox(root, allFiles, ['/bin/sh', '-c', script], {
         address: '10.99.0.31',
       })
 
@@ -709,7 +718,7 @@ describe('the network watch of a node', () => {
 
     const watch = '/usr/local/libexec/quorate/network-watch'
     const script = `mkdir -p /run/lock; ${unitCommand(networkUnit)}; ${watch}; echo end; nft flush ruleset; rm /tmp/checks; ${watch}`
-    const { output } = await runInside(
+    const { output } = await runInSandbox(
       root,
       { ...renderFiles(stacked(), 'w-1'), ...stubs },
       ['/bin/sh', '-c', script],
@@ -744,7 +753,7 @@ $firewall open; [ "$(rules)" = "$first" ] && [ "$first" -gt 7 ] || echo "$first 
 MACHINES=10.99.0.99 $firewall open; show | grep 10.99.0.22
 $firewall close; show | diff /tmp/before - && echo restored`
 
-        const { output } = await runInside(
+        const { output } = await runInSandbox(
           root,
           renderFiles(stacked(), 'cp-1'),
           ['/bin/sh', '-c', script],
@@ -767,7 +776,7 @@ firewall=/usr/local/libexec/quorate/firewall; $firewall open && $firewall check
 ip6tables -S FORWARD | sed -n 's/ -m comment.*//; /^-A/p'; nft list table inet own | grep -o 'ip6* daddr [^ ]*\\|ip6 saddr.* tcp' | sort
 env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
 
-      const { output } = await runInside(
+      const { output } = await runInSandbox(
         root,
         renderFiles(stacked(), 'cp-1'),
         ['/bin/sh', '-c', script],
@@ -799,7 +808,7 @@ set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
 $firewall open && $firewall check && $firewall list | grep calico
 nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \\([^ ]*\\).*/\\1/p'`
 
-      const { output } = await runInside(
+      const { output } = await runInSandbox(
         root,
         renderFiles(stacked(), 'cp-1'),
         ['/bin/sh', '-c', script],
@@ -824,7 +833,7 @@ describe('the routes to the pods of a hosted cluster', () => {
     const show = "ip -4 route show proto 115 | sed 's/ dev .*//'"
 
     const script = `${up}; ${show}; sed -i 2,5d /etc/quorate/guest-*-pod-routes; ${up}; ${show}; ${down}; ${show}; echo end`
-    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', script], {
+    const { exit, output } = await runInSandbox(root, files, ['/bin/sh', '-c', script], {
       address: '10.99.0.9',
     })
     const routes = ['21', '22', '23', '31', '32'].map((n) => `10.244.${n}.0/24 via 10.99.0.${n}`)
@@ -878,7 +887,7 @@ kill $gate $api $etcd; wait 2>/dev/null
 nft delete table inet quorate_api_gate && nft list ruleset
 echo end`
 
-      const { exit, output } = await runInside(root, files, ['/bin/bash', '-c', script], {
+      const { exit, output } = await runInSandbox(root, files, ['/bin/bash', '-c', script], {
         address: '10.99.0.21',
       })
 
@@ -916,7 +925,7 @@ describe('the kubelet certificate script', () => {
 
   const run = async (script: string): Promise<string> =>
     (
-      await runInside(root, files, ['/bin/sh', '-c', `cd /var/lib/kubelet/pki; ${script}`])
+      await runInSandbox(root, files, ['/bin/sh', '-c', `cd /var/lib/kubelet/pki; ${script}`])
     ).output.trim()
 
   it.skipIf(!canRun)(
@@ -955,7 +964,7 @@ describe('the kubelet certificate script', () => {
       }
 
       const script = `cd /var/lib/kubelet/pki; touch -d 2001-01-01 *issued.pem; ln -s kubelet-client-other.pem kubelet-client-current.pem; /run/link; ${link}`
-      const { output } = await runInside(root, withBothCertificates, ['/bin/sh', '-c', script])
+      const { output } = await runInSandbox(root, withBothCertificates, ['/bin/sh', '-c', script])
       expect(output).toContain(`kubelet-client-${expected}.pem`)
     }
   })

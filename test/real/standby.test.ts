@@ -6,11 +6,11 @@ import { guestFile } from '../../src/package.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../src/virtual-ip/proxy-check.js'
 import { named, stacked } from '../render/clusters.js'
-import { hasProgram, mayUnshare, runInside } from './inside.js'
-import { findPrograms } from './programs.js'
+import { findRealBinaries } from './binaries.js'
+import { hasBinaryInRoot, mayUnshare, runInSandbox } from './inside.js'
 
-const { root } = await findPrograms()
-const canRun = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
+const { root } = await findRealBinaries()
+const canRun = mayUnshare() && hasBinaryInRoot(root, '/usr/sbin/keepalived')
 if (!canRun) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
 
 const factsScript = buildBalancerScript(stacked(), 'lb-2')
@@ -51,7 +51,7 @@ it.skipIf(!canRun)(
       [`${libexec}/vrrp-state`]: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
     }
 
-    const { output } = await runInside(root, files, ['sh', '-c', scenario], {
+    const { output } = await runInSandbox(root, files, ['sh', '-c', scenario], {
       address: '10.99.0.12',
       timeoutMs: 55_000,
     })

@@ -16,10 +16,10 @@ import { haproxyConfigPath } from '../../src/render/haproxy.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { nginxConfigPath } from '../../src/render/nginx.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
-import { describeApiAnswers } from '../observe/api-answers.js'
+import { describeApiResponses } from '../observe/api-responses.js'
 import { colocated, fast, named, stacked } from '../render/clusters.js'
-import { mayUnshare, runInside } from './inside.js'
-import { rootOfSuite, suites } from './suites.js'
+import { mayUnshare, runInSandbox } from './inside.js'
+import { ensureSuiteRoot, suites } from './suites.js'
 
 const canRun = mayUnshare()
 if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
@@ -40,10 +40,10 @@ const installedFiles = {
 describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
   let root: string
   beforeAll(async () => {
-    root = await rootOfSuite(suite)
+    root = await ensureSuiteRoot(suite)
   })
 
-  describeApiAnswers(() => {
+  describeApiResponses(() => {
     const libraries = `$(printf %s: '${root}'/lib/*-linux-gnu '${root}'/usr/lib/*-linux-gnu)`
     const loader = `$(find '${root}'/lib/ '${root}'/usr/lib -path '*-linux-gnu/ld-linux-*' | head -n 1)`
     return `loader=${loader}; curl() { "$loader" --library-path "${libraries}" '${root}/usr/bin/curl' "$@"; }`
@@ -65,7 +65,7 @@ describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
       ...Object.fromEntries(rendered.map(({ path, content }) => [path, String(content)])),
     }
 
-    return runInside(root, files, ['/bin/dash', '-ec', script], { address: machine.address })
+    return runInSandbox(root, files, ['/bin/dash', '-ec', script], { address: machine.address })
   }
 
   const balancers = (balancer: Cluster['balancer']): [Cluster, string][] => [
@@ -205,7 +205,7 @@ describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
     const asOps =
       'chmod u+s /usr/bin/sudo; setpriv --reuid ops --regid ops --clear-groups sh /run/command'
     const login = { name: 'm', address: '10.99.0.21', user: 'ops', port: 22, isBehindProxy: false }
-    const { output } = await runInside(root, files, ['/bin/dash', '-c', asOps])
+    const { output } = await runInSandbox(root, files, ['/bin/dash', '-c', asOps])
 
     expect(findSudoError(login, output)?.problem.code, output).toBe(
       problemCodes['sudo-needs-terminal'],
@@ -213,7 +213,7 @@ describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
 
     const hintCommand = codes.Q4401.remedy.replace(/^.*?: /, '').replace('{user}', 'ops')
     expect(
-      (await runInside(root, files, ['/bin/dash', '-c', `${hintCommand}; ${asOps}`])).output,
+      (await runInSandbox(root, files, ['/bin/dash', '-c', `${hintCommand}; ${asOps}`])).output,
     ).toMatch(/^root$/m)
   })
 })

@@ -30,7 +30,7 @@ const packages = [
  * A root file system with the packages of a suite, unpacked once. Delete `tests/suites` in the
  * cache to get newer ones.
  */
-export const rootOfSuite = async (suite: string): Promise<string> => {
+export const ensureSuiteRoot = async (suite: string): Promise<string> => {
   const cache = openCache(join(cacheRoot(), 'tests/suites'))
   const unpack = (dir: string) =>
     unpackDebian(suite, packages, join(dir, 'root'), { onlyRelease: true })

@@ -15,7 +15,7 @@ import { unpackDebian, withDebianSource } from '../../src/bundle/debian-packages
 import { findBundle } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { mayUnshare, runInside } from './inside.js'
+import { mayUnshare, runInSandbox } from './inside.js'
 
 const dir = mkdtempSync('/var/tmp/quorate-no-root-')
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
@@ -64,7 +64,7 @@ console.log(JSON.stringify(await ensureBundle(options)))`
     execFileSync('sh', ['-c', 'tar -xOf "$1" "$2" | tar -xC "$3"', 'sh', archive, Layers[0], root])
 
     const files = { '/proc/.keep': '', '/dev/.keep': '' }
-    expect(await runInside(root, files, ['/usr/sbin/nft', '--json', 'list', 'tables'])).toEqual({
+    expect(await runInSandbox(root, files, ['/usr/sbin/nft', '--json', 'list', 'tables'])).toEqual({
       exit: 0,
       output: expect.stringContaining('metainfo'),
     })

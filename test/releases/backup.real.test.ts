@@ -21,8 +21,14 @@ import { buildClusterObjectSet, declareObjects } from '../../src/steps/cluster-o
 import { readRecord } from '../../src/steps/edits/object-record.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { contextOn } from '../steps/support/addons.js'
-import { backupOf, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
+import { createAddonContext } from '../features/addons/support/addons.js'
+import {
+  findReleaseBackup,
+  fixture,
+  listFilesRecursively,
+  recordedReleases,
+  unpackTo,
+} from './fixtures.js'
 
 const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
 
@@ -38,7 +44,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
     const snapshot = () => ({
       name: 'backup',
       path: join(root, 'etcd.db'),
-      withWorkplace: localScratchRunner({ etcd, etcdutl }),
+      withScratchRunner: localScratchRunner({ etcd, etcdutl }),
     })
 
     beforeAll(async () => {
@@ -49,7 +55,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
 
       const { name, path } = snapshot()
       backup = await unpackBackup(
-        createReadStream(backupOf(release)),
+        createReadStream(findReleaseBackup(release)),
         await createDecrypter({}, root),
         {
           name,
@@ -98,7 +104,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
     /** The context of a step that applies the cluster in the backup, with these manifests. */
     const createContext = (manifests: string[], overrides: Partial<Cluster> = {}) => {
       const cluster = { ...getBackupCluster(backup), addons: { manifests }, ...overrides }
-      return contextOn(server, cluster.addons, { cluster, inService: async () => true })
+      return createAddonContext(server, cluster.addons, { cluster, inService: async () => true })
     }
 
     const listDeleted = ({ differences }: Effects): string[] =>
@@ -117,7 +123,7 @@ describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
     })
 
     it('has the record of its manifest, so an edit is kept and an object removed from it is deleted', async () => {
-      const manifests = filesIn(root).flatMap((path) =>
+      const manifests = listFilesRecursively(root).flatMap((path) =>
         path.endsWith('objects.yaml') ? [join(root, path)] : [],
       )
       expect(await reconcileManifests.observe(createContext(manifests), '')).toMatchObject({

@@ -13,22 +13,22 @@ export const unpackTo = (directory: string, archive: string): string => {
   return directory
 }
 
-export const filesIn = (directory: string): string[] =>
+export const listFilesRecursively = (directory: string): string[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((path) =>
     statSync(join(directory, path)).isFile(),
   )
 
 /** The contents of the files in a directory, without their paths, which a migration may change. */
-export const contents = (directory: string): string[] =>
-  filesIn(directory)
+export const readFileContents = (directory: string): string[] =>
+  listFilesRecursively(directory)
     .map((path) => readFileSync(join(directory, path), 'utf8'))
     .filter(Boolean)
     .sort()
 
-export const backupOf = (release: string): string =>
+export const findReleaseBackup = (release: string): string =>
   fixture(release, readdirSync(fixture(release)).find((name) => name.endsWith('.age')) ?? '')
 
-export const eventsIn = (journal: string): Event[] =>
+export const readRecordedEvents = (journal: string): Event[] =>
   readFileSync(journal, 'utf8')
     .trim()
     .split('\n')

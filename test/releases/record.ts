@@ -10,7 +10,7 @@ import { stringify } from 'yaml'
 import { clusters, machine, started } from '../e2e/clusters.js'
 import { shapes } from '../foreign/hosts.js'
 import { ownersCluster } from '../foreign/owner.js'
-import { makeImage } from '../image/images.js'
+import { createTestImage } from '../image/images.js'
 import { findHelm } from '../in-use/helm.js'
 import { surfaceOf } from '../releases/surface.js'
 
@@ -105,7 +105,7 @@ describe('lab', () => {
       file,
       '--name',
       'example.com/app:1',
-      makeImage(lab.cwd).archive,
+      createTestImage(lab.cwd).archive,
     ])
 
     await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')

@@ -37,11 +37,11 @@ import { compareThreeWay } from '../../src/steps/edits/compare.js'
 import { readFileVersions } from '../../src/steps/edits/last-written.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
 import {
-  backupOf,
-  contents,
-  eventsIn,
-  filesIn,
+  findReleaseBackup,
   fixture,
+  listFilesRecursively,
+  readFileContents,
+  readRecordedEvents,
   recordedReleases,
   unpackTo,
 } from './fixtures.js'
@@ -63,9 +63,9 @@ describe.each(recordedReleases)('%s', (release) => {
       : (['shop', 'hosts'] as const)
     if (provider === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
 
-    const contentsBefore = contents(root)
+    const contentsBefore = readFileContents(root)
     expect(findProviderName(cluster)).toBe(provider)
-    expect(contents(root)).toEqual(contentsBefore)
+    expect(readFileContents(root)).toEqual(contentsBefore)
 
     return { state: getStateDir(cluster, provider), journal: getJournalPath(cluster, provider) }
   }
@@ -78,7 +78,9 @@ describe.each(recordedReleases)('%s', (release) => {
 
     return {
       read,
-      recorded: filesIn(join(directory, 'var/lib/quorate/written')).map((path) => `/${path}`),
+      recorded: listFilesRecursively(join(directory, 'var/lib/quorate/written')).map(
+        (path) => `/${path}`,
+      ),
     }
   }
 
@@ -87,7 +89,7 @@ describe.each(recordedReleases)('%s', (release) => {
     ['lab-interrupted', ['up done', 'image load done', 'drill done', 'up killed']],
     ['taken-over', ['adopt done', 'adopt done', 'apply done']],
   ])('the journal of %s has its runs', (name, runs) => {
-    const events = eventsIn(openState(name).journal)
+    const events = readRecordedEvents(openState(name).journal)
     const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
       toActivity(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
     )
@@ -199,7 +201,7 @@ describe.each(recordedReleases)('%s', (release) => {
     it('has a backup that is listed and opens', async () => {
       openState('lab')
       expect(await listBackups(fixture(release))).toMatchObject([{ cluster: 'recorded' }])
-      expect(Object.keys((await verifyBackup(backupOf(release), {})).files)).toContain(
+      expect(Object.keys((await verifyBackup(findReleaseBackup(release), {})).files)).toContain(
         'encryption-keys.json',
       )
     })

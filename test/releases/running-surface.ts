@@ -28,8 +28,9 @@ const listExporterMetrics = async (root: string): Promise<string[]> => {
     files.map((file) => import(join(root, file))),
   )
   const emptyMetric = metricsOf(sampleSnapshot(0), 0).find(({ rows }) => rows.length === 0)
-  if (emptyMetric)
+  if (emptyMetric) {
     throw new Error(`the sample snapshot has no value for the metric ${emptyMetric.name}`)
+  }
 
   const text: string = await renderMetrics(sampleSnapshot(0), 0, false)
   return [...text.matchAll(/^(\w+)(.*)/gm)].flatMap(([, name, rest]) => [
@@ -66,7 +67,7 @@ const listRoutes = (server: string, directory: string): string[] =>
   )
 
 /** Metrics with their labels, scrape jobs and routes. */
-export const monitoringOf = async (root: string): Promise<string[]> => [
+export const listMonitoringSurface = async (root: string): Promise<string[]> => [
   ...(await listExporterMetrics(root)),
   ...findMatches(join(root, 'guest/services'), /\bgauge\('(\w+)'(.*)/g).flatMap(
     ({ groups: [name, rest] }) => [
@@ -85,11 +86,11 @@ export const monitoringOf = async (root: string): Promise<string[]> => [
  * The line for the id of a step, without the machine or file that follows its name. A gate is
  * followed by the step that waits for it.
  */
-export const stepLine = (id: string): string =>
+export const toStepLine = (id: string): string =>
   `step ${id.startsWith('gate/') ? 'gate' : id.split('/', 2).join('/')}`
 
 /** The phases of all trees, and the steps that commands report outside of a tree. */
-export const stepsOf = async (root: string): Promise<string[]> => {
+export const listStepSurface = async (root: string): Promise<string[]> => {
   const { phaseIds } = await import(join(root, 'src/plan/phase-ids.ts'))
   const findIds = (pattern: RegExp): string[] =>
     findMatches(join(root, 'src'), pattern).map(({ groups: [id] }) => id)
@@ -101,5 +102,5 @@ export const stepsOf = async (root: string): Promise<string[]> => {
       /(?:\bstep(?::| =)(?: \{\s+id:)?|\bshownStep\(\s*[\w.]*emit,(?:\s*[\w.]+ \?)?)\s*['`]([a-z/-]+)['$]/g,
     ),
     ...findIds(/`(gate\/)\$/g),
-  ].map(stepLine)
+  ].map(toStepLine)
 }

@@ -32,7 +32,7 @@ import {
 import { findPki } from '../../src/pki/pki.js'
 import { takeLock } from '../../src/run/lock.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import { backupOf, contents, fixture, unpackTo } from './fixtures.js'
+import { findReleaseBackup, fixture, readFileContents, unpackTo } from './fixtures.js'
 
 newStateForEachTest()
 
@@ -47,7 +47,7 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
     ['demo', 'lab'],
   ] as const)('has the record, keys and journal of %s', async (name, provider) => {
     unpack(release)
-    const contentsBefore = contents(root)
+    const contentsBefore = readFileContents(root)
     expect(findProviderName(name)).toBe(provider)
 
     const state = getStateDir(name, provider)
@@ -65,7 +65,7 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
     })
     expect((await (await findPki(state.pki))?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
     expect(readFileSync(getJournalPath(name, provider), 'utf8')).toContain('"type":"step.done"')
-    expect(contents(root)).toEqual(contentsBefore)
+    expect(readFileContents(root)).toEqual(contentsBefore)
   })
 
   it('keeps root and port 22 only if the release had these defaults', async () => {
@@ -104,14 +104,14 @@ describe('the migration of the first layout', () => {
 
   it('continues after a kill between two moves', () => {
     unpack('713051b')
-    const contentsBefore = contents(root)
+    const contentsBefore = readFileContents(root)
     renameSync(join(root, 'clusters/demo'), join(root, 'labs/demo/cluster'))
 
     migrateState(root)
     migrateState(root)
 
     expect(readdirSync(join(root, 'journal'))).toEqual(['hosts-prod.ndjson', 'lab-demo.ndjson'])
-    expect(contents(root)).toEqual(contentsBefore)
+    expect(readFileContents(root)).toEqual(contentsBefore)
   })
 
   it('replaces nothing that a later version has written', () => {
@@ -121,10 +121,10 @@ describe('the migration of the first layout', () => {
       writeFileSync(join(root, path), 'later')
     }
 
-    const contentsBefore = contents(root)
+    const contentsBefore = readFileContents(root)
     expect(findProviderName('demo')).toBe('lab')
     expect(existsSync(join(root, 'set-aside/demo/pki'))).toBe(true)
-    expect(contents(root)).toEqual(contentsBefore)
+    expect(readFileContents(root)).toEqual(contentsBefore)
   })
 
   it('gives the keys to both if hosts were rehearsed in a lab', () => {
@@ -132,10 +132,10 @@ describe('the migration of the first layout', () => {
     mkdirSync(join(root, 'labs/prod'))
     writeFileSync(join(root, 'clusters/prod/lab'), '')
 
-    const keys = contents(join(root, 'clusters/prod/pki'))
+    const keys = readFileContents(join(root, 'clusters/prod/pki'))
     expect([
-      contents(getStateDir('prod', 'lab').pki),
-      contents(getStateDir('prod', 'hosts').pki),
+      readFileContents(getStateDir('prod', 'lab').pki),
+      readFileContents(getStateDir('prod', 'hosts').pki),
     ]).toEqual([keys, keys])
   })
 
@@ -162,7 +162,7 @@ describe('the migration of the first layout', () => {
 
 it('a backup of 91f987d opens', async () => {
   unpack('91f987d')
-  expect(await verifyBackup(backupOf('91f987d'), {})).toMatchObject({
+  expect(await verifyBackup(findReleaseBackup('91f987d'), {})).toMatchObject({
     v: 1,
     cluster: 'demo',
     etcd: { objects: 1 },

@@ -6,8 +6,14 @@ import { commands, groups } from '../../src/cli/table.js'
 import { previousTimings } from '../../src/config/deprecated-values.js'
 import { previousCodes } from '../../src/model/codes/releases.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import { eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
-import { stepLine } from './running-surface.js'
+import {
+  fixture,
+  listFilesRecursively,
+  readRecordedEvents,
+  recordedReleases,
+  unpackTo,
+} from './fixtures.js'
+import { toStepLine } from './running-surface.js'
 import { surfaceOf } from './surface.js'
 
 newStateForEachTest()
@@ -18,8 +24,9 @@ beforeAll(async () => {
   for (const [previous, code] of Object.entries(previousCodes)) {
     if (currentSurface.has(`code ${code}`)) currentSurface.add(`code ${previous}`)
   }
-  for (const previous of previousTimings.keys())
+  for (const previous of previousTimings.keys()) {
     currentSurface.add(`value .spec.timing ${previous}`)
+  }
 })
 
 it.each(['713051b', '91f987d', ...recordedReleases])(
@@ -39,15 +46,15 @@ const archivesWithJournals = recordedReleases.flatMap((release) =>
 it.each(archivesWithJournals)(
   'the steps in the journal of %s by %s keep their names',
   (name, release) => {
-    const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) =>
-      path.endsWith('.ndjson'),
-    )
+    const journals = listFilesRecursively(
+      unpackTo(root, fixture(release, `${name}.tar.gz`)),
+    ).filter((path) => path.endsWith('.ndjson'))
     const steps = journals
-      .flatMap((path) => eventsIn(join(root, path)))
+      .flatMap((path) => readRecordedEvents(join(root, path)))
       .flatMap((event) => ('step' in event ? [event.step] : []))
 
     expect(steps).toContain('control-plane/start/cp-1')
-    expect(steps.filter((step) => !currentSurface.has(stepLine(step)))).toEqual([])
+    expect(steps.filter((step) => !currentSurface.has(toStepLine(step)))).toEqual([])
   },
 )
 

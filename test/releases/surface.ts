@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isCallExpression, isIdentifier } from 'typescript/unstable/ast/is'
 import { API, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/unstable/sync'
-import { monitoringOf, stepsOf } from './running-surface.js'
+import { listMonitoringSurface, listStepSurface } from './running-surface.js'
 
 /**
  * Exports, events and JSON results, from the types. A result is the value that a file of the
@@ -188,8 +188,8 @@ export const surfaceOf = async (root: string): Promise<string[]> => {
     ]),
     ...listSchemaFields(z.toJSONSchema(wireSchema, { io: 'input', reused: 'inline' }), ''),
     ...listTypeSurface(root),
-    ...(await monitoringOf(root)),
-    ...(await stepsOf(root)),
+    ...(await listMonitoringSurface(root)),
+    ...(await listStepSurface(root)),
   ]
 
   return [...new Set(lines)].sort()

@@ -90,5 +90,5 @@ export const named = (cluster: Cluster, name: string): MachineSpec => {
 }
 
 /** Pod subnets for tests. config/ calculates the real ones. */
-export const podCidrOf = (machine: MachineSpec): string =>
+export const getTestPodCidr = (machine: MachineSpec): string =>
   `10.244.${Number(machine.address.split('.')[3])}.0/24`

@@ -23,7 +23,7 @@ import { renderKubeletUnit, renderProxyDropIn } from '../../src/render/systemd.j
 import { renderKubeletFlags, renderWorkerKubeletConfig } from '../../src/render/worker-kubelet.js'
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { renderKeepalivedDropIn } from '../../src/virtual-ip/keepalived/files.js'
-import { colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
+import { colocated, externalEtcd, fast, getTestPodCidr, named, stacked } from './clusters.js'
 
 const lab = { lab: true }
 const hosts = { lab: false, isHost: true }
@@ -32,7 +32,7 @@ const local = { balancer: 'node-local' } as const
 
 /** Unit and routes. The program is a file in guest/. */
 const networkSettings = (cluster: Cluster, name: string): string =>
-  networkFiles(cluster, named(cluster, name), podCidrOf)
+  networkFiles(cluster, named(cluster, name), getTestPodCidr)
     .filter(({ mode }) => mode === undefined)
     .map(({ path, content }) => `# ${path}\n${content}`)
     .join('\n')

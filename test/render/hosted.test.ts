@@ -8,7 +8,7 @@ import { apiEndpoints, endpointUrl } from '../../src/render/endpoint.js'
 import { renderNodeLocal } from '../../src/render/node-local.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
-import { base, colocated, fast, named, podCidrOf } from './clusters.js'
+import { base, colocated, fast, getTestPodCidr, named } from './clusters.js'
 
 const host = colocated({ name: 'host' })
 
@@ -140,7 +140,7 @@ describe('the addresses of a hosted control plane', () => {
 
     const settings = (name: string) =>
       String(
-        networkFiles(guest(), named(guest(), name), podCidrOf).find(
+        networkFiles(guest(), named(guest(), name), getTestPodCidr).find(
           ({ path }) => path === '/etc/quorate/network',
         )?.content,
       )

@@ -34,8 +34,9 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
 
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-hosts-file-'))
-    for (const directory of ['run', 'etc/quorate'])
+    for (const directory of ['run', 'etc/quorate']) {
       mkdirSync(tempPath(directory), { recursive: true })
+    }
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
     for (const name of ['sysctl', 'ip', 'nft', 'modprobe']) {
       writeFileSync(tempPath(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })

@@ -31,7 +31,7 @@ import {
   masterDownMs,
   renderKeepalived,
 } from '../../src/virtual-ip/keepalived/config.js'
-import { base, colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
+import { base, colocated, externalEtcd, fast, getTestPodCidr, named, stacked } from './clusters.js'
 
 const balancersOnly = (count: number): Cluster =>
   base(
@@ -287,7 +287,7 @@ describe('names and addresses', () => {
 
   it('have routes to every other node and to no other machine', () => {
     const routes = (name: string) =>
-      networkFiles(stacked(), named(stacked(), name), podCidrOf).find(
+      networkFiles(stacked(), named(stacked(), name), getTestPodCidr).find(
         ({ path }) => path === '/etc/quorate/pod-routes',
       )?.content
 

@@ -14,12 +14,12 @@ import {
 import { recordPath } from '../../src/steps/edits/last-written.js'
 import { getStaticPodPath, manifestDigestsPath } from '../../src/steps/static-pods/files.js'
 import { findPointOfNoReturn } from '../../src/steps/static-pods/restart.js'
-import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
+import { etcdClusterSpec, etcdMachine, MemberModel } from '../etcd/support/model.js'
 
 const stackedCluster = (change: Partial<Cluster> = {}): Cluster => ({
-  ...clusterOf(1, 2, 3),
+  ...etcdClusterSpec(1, 2, 3),
   ...change,
-  machines: clusterOf(1, 2, 3).machines.map((machine) => ({
+  machines: etcdClusterSpec(1, 2, 3).machines.map((machine) => ({
     ...machine,
     roles: ['control-plane', 'etcd'],
   })),
@@ -31,7 +31,7 @@ const stackedCluster = (change: Partial<Cluster> = {}): Cluster => ({
  */
 const restartControlPlane = async (change: Partial<Cluster> = {}): Promise<string[]> => {
   const model = new MemberModel(1, 2)
-  model.data.set('m3', model.add(etcdPeerUrl(machineOf(3))).id)
+  model.data.set('m3', model.add(etcdPeerUrl(etcdMachine(3))).id)
 
   const cluster = stackedCluster(change)
 
@@ -180,8 +180,8 @@ it('a manifest is not rolled back after its component may have stored data in a 
 
 it('a new version of etcd changes no other part of the configuration', async () => {
   const cluster = {
-    ...clusterOf(1),
-    machines: clusterOf(1).machines.map((machine) => ({
+    ...etcdClusterSpec(1),
+    machines: etcdClusterSpec(1).machines.map((machine) => ({
       ...machine,
       roles: ['control-plane', 'etcd'],
     })),

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { StepContext } from '../../src/steps/context.js'
 import { retireEtcd } from '../../src/steps/etcd.js'
 import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'
-import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
+import { etcdClusterSpec, etcdMachine, MemberModel } from '../etcd/support/model.js'
 
 /**
  * A cluster that no longer has m4 and m5. No member responds to the first request, as during an
@@ -10,7 +10,7 @@ import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
  */
 const setUpElection = (): { model: MemberModel; ctx: StepContext } => {
   const model = new MemberModel(1, 2, 3, 4, 5)
-  const access = model.access(clusterOf(1, 2, 3))
+  const access = model.access(etcdClusterSpec(1, 2, 3))
   for (const { client } of access.etcd) {
     const { memberList } = client
     client.memberList = async () => {
@@ -33,7 +33,7 @@ it('removes all previous members, even if none responds to the first request', a
 it('never stops a machine with a vote because its member could not be found', async () => {
   const { model, ctx } = setUpElection()
   const work = buildLeaveWork({
-    machines: [machineOf(4), machineOf(5)],
+    machines: [etcdMachine(4), etcdMachine(5)],
   } as unknown as LeavingMachines)['leave/retire']
 
   expect(await work?.observe(ctx, 'm4')).toMatchObject({ state: 'todo' })
@@ -45,8 +45,8 @@ it('never stops a machine with a vote because its member could not be found', as
 it('reports a member that was in no recorded cluster file, and leaves it alone', async () => {
   const model = new MemberModel(1, 2, 3, 4, 5)
   const ctx = {
-    ...model.access(clusterOf(1, 2, 3)),
-    knownAddresses: new Set([machineOf(4).address]),
+    ...model.access(etcdClusterSpec(1, 2, 3)),
+    knownAddresses: new Set([etcdMachine(4).address]),
   } as unknown as StepContext
 
   await retireEtcd.run(ctx, '')

@@ -6,7 +6,7 @@ import { clusterObjects } from '../../src/render/addons.js'
 import { declareObjects } from '../../src/steps/cluster-objects.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { applyInWaves, applyWithRetry } from '../../src/steps/server-side-apply.js'
-import { pooled } from '../check/support/healthy.js'
+import { clusterWithPool } from '../check/support/healthy.js'
 import { stacked } from '../render/clusters.js'
 
 const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'x', namespace: 'y' } }
@@ -51,7 +51,7 @@ describe('server-side apply', () => {
 
   it('starts with objects that others need, and ends with workloads', async () => {
     const api = fakeApiServer()
-    const objects = clusterObjects(pooled)
+    const objects = clusterObjects(clusterWithPool)
 
     await applyInWaves(api, objects)
 

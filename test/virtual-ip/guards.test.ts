@@ -3,19 +3,19 @@ import type { Cluster } from '../../src/model/cluster.js'
 import { problemError } from '../../src/model/problem.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
 import { runPlanGuards } from '../../src/operate/change/guards.js'
-import { voting } from '../check/support/healthy.js'
+import { clusterWithPacemaker } from '../check/support/healthy.js'
 import { machine } from '../demo.js'
-import { baselineOf, fails, namesOf, planWith } from '../operate/baseline.js'
+import { buildBaseline, failingCheck, listProblemNames, planWith } from '../operate/baseline.js'
 
 const listRefusals = (
   machines: string[],
   overrides: Partial<Baseline>,
-  cluster: Cluster = voting,
+  cluster: Cluster = clusterWithPacemaker,
 ): string[] =>
-  namesOf(
+  listProblemNames(
     runPlanGuards(
-      baselineOf(
-        { kind: 'maintenance', machines, stops: machines, repairs: true },
+      buildBaseline(
+        { kind: 'maintenance', machines, stoppedMachines: machines, canRepair: true },
         { ...overrides, cluster },
       ),
       planWith(),
@@ -24,14 +24,17 @@ const listRefusals = (
   )
 
 const fiveBalancers = {
-  ...voting,
+  ...clusterWithPacemaker,
   machines: [
-    ...voting.machines,
+    ...clusterWithPacemaker.machines,
     ...[4, 5].map((n) => machine(`lb-${n}`, 10 + n, 'a', ['balancer'])),
   ],
 }
 
-const outsideQuorum = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-2')]
+const outsideQuorum = [
+  failingCheck('virtual-ip/quorum', 'lb-2'),
+  failingCheck('virtual-ip/standby', 'lb-2'),
+]
 const unreachable = { connectionErrors: new Map([['lb-2', problemError('ssh-connection-failed')]]) }
 
 describe('the reboot of one of three balancers that vote', () => {
@@ -43,9 +46,9 @@ describe('the reboot of one of three balancers that vote', () => {
     (outage) => {
       expect(listRefusals(['lb-1'], outage)).toEqual(['replacement-is-down lb-1'])
       expect(listRefusals(['lb-1'], outage, fiveBalancers)).toEqual([])
-      expect(listRefusals(['lb-1'], outage, { ...voting, balancer: 'haproxy-keepalived' })).toEqual(
-        [],
-      )
+      expect(
+        listRefusals(['lb-1'], outage, { ...clusterWithPacemaker, balancer: 'haproxy-keepalived' }),
+      ).toEqual([])
     },
   )
 
@@ -53,18 +56,23 @@ describe('the reboot of one of three balancers that vote', () => {
     expect(listRefusals(['lb-2'], { checks: outsideQuorum })).toEqual([]))
 
   it('is refused if it cannot take over, but the majority needs its vote', () => {
-    const checks = [fails('virtual-ip/quorum', 'lb-2'), fails('virtual-ip/standby', 'lb-1', 'lb-2')]
+    const checks = [
+      failingCheck('virtual-ip/quorum', 'lb-2'),
+      failingCheck('virtual-ip/standby', 'lb-1', 'lb-2'),
+    ]
     expect(listRefusals(['lb-1'], { checks })).toEqual(['replacement-is-down lb-1'])
     expect(listRefusals(['lb-1', 'lb-2'], { checks })).toEqual(['replacement-is-down lb-1'])
-    expect(listRefusals(['lb-1'], { checks: [fails('virtual-ip/standby', 'lb-1')] })).toEqual([])
+    expect(
+      listRefusals(['lb-1'], { checks: [failingCheck('virtual-ip/standby', 'lb-1')] }),
+    ).toEqual([])
   })
 
   it.each(['virtual-ip/members', 'virtual-ip/standby'])(
     'is refused if %s fails for all',
     (checkId) => {
-      expect(listRefusals(['lb-1'], { checks: [fails(checkId, 'lb-1', 'lb-2', 'lb-3')] })).toEqual([
-        'replacement-is-down lb-1',
-      ])
+      expect(
+        listRefusals(['lb-1'], { checks: [failingCheck(checkId, 'lb-1', 'lb-2', 'lb-3')] }),
+      ).toEqual(['replacement-is-down lb-1'])
     },
   )
 })

@@ -4,7 +4,7 @@ import { loadCluster } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import type { BalancerKind, Cluster } from '../../src/model/cluster.js'
 import { getProblemTexts } from '../../src/model/codes.js'
-import { namesOf } from '../operate/baseline.js'
+import { listProblemNames } from '../operate/baseline.js'
 
 interface ClusterOptions {
   /** One letter for each balancer. */
@@ -116,7 +116,7 @@ describe('a cluster file with Pacemaker', () => {
       buildCluster({ zones: 'abc', kind, extraYaml: `  virtualRouterId: ${id}` })
 
     const validateChange = (from: BalancerKind, to: BalancerKind): string[] =>
-      namesOf(validateEndpointChange(withId(from, 1), withId(to, 2)))
+      listProblemNames(validateEndpointChange(withId(from, 1), withId(to, 2)))
 
     expect(validateChange('haproxy-pacemaker', 'haproxy-pacemaker')).toEqual([])
     expect(validateChange('haproxy-pacemaker', 'haproxy-keepalived')).toEqual([])

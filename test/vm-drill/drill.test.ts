@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { DrillReport } from '../../src/drill/report/drill-report.js'
-import { expectProven } from '../e2e/proven.js'
+import { expectFaultsVerified } from '../e2e/verified-faults.js'
 import { ordinaryComputer } from '../vm/computer.js'
 import { ensureKernel } from '../vm/kernel.js'
 import { denials } from '../vm/machine.js'
@@ -34,7 +34,7 @@ describe('a drill on a computer with systemd and cgroup v2', () => {
     )
 
     const { output } = await attempt('cat /srv/quorate/drill/report.json')
-    expectProven(JSON.parse(output) as DrillReport, faults)
+    expectFaultsVerified(JSON.parse(output) as DrillReport, faults)
   })
 
   it('leaves a healthy cluster', async () => {

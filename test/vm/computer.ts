@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest'
 import type { Kernel } from './kernel.js'
-import { type Response, startMachine, type VirtualMachine } from './machine.js'
+import { startMachine, type VirtualMachine, type VmScriptResult } from './machine.js'
 
 /**
  * What typical computers have: swap, a firewall that neither accepts nor forwards packets, and
@@ -17,7 +17,7 @@ iptables -P FORWARD DROP
 
 export interface Computer {
   /** Runs a script in the clone of the computer. */
-  attempt(script: string): Promise<Response>
+  attempt(script: string): Promise<VmScriptResult>
   /** Also prints the script and its output, and throws if it fails. */
   sh(script: string): Promise<string>
 }
@@ -29,7 +29,7 @@ export const ordinaryComputer = (
 ): Computer => {
   let vm: VirtualMachine
 
-  const attempt = (script: string): Promise<Response> =>
+  const attempt = (script: string): Promise<VmScriptResult> =>
     vm.sh(`cd /srv/quorate/clone
 export QUORATE_REGISTRIES=localhost QUORATE_NO_BUILD=1 QUORATE_CACHE=/srv/quorate/cache QUORATE_STATE=/srv/quorate/state PATH=$PWD/.quorate/node/bin:$PATH
 ${script}`)

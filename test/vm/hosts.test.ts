@@ -8,7 +8,7 @@ import { quorate } from '../e2e/quorate.js'
 import { security } from './image.js'
 import { findKernel } from './kernel.js'
 import { denials, hostTiming, startMachine, type VirtualMachine } from './machine.js'
-import { inNetwork, makeNetwork, removeNetwork } from './network.js'
+import { createVmNetwork, inNetwork, removeNetwork } from './network.js'
 
 const kernel = findKernel()
 
@@ -140,7 +140,7 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('hosts with a kernel of t
   beforeAll(async () => {
     if (!kernel) return
 
-    makeNetwork('10.99.0.254/24', hosts.length, kernel)
+    createVmNetwork('10.99.0.254/24', hosts.length, kernel)
     await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(cwd, 'key')])
 
     const key = readFileSync(join(cwd, 'key.pub'), 'utf8')

@@ -52,7 +52,7 @@ const docker = ['docker.io', 'busybox-static', ...(release === 'bookworm' ? [] :
  * What a machine is for. It has no network to install packages from, so its disk contains those
  * that quorate would install.
  */
-export type Use = keyof typeof packagesByUse
+export type MachinePurpose = keyof typeof packagesByUse
 
 const nodePackages = [
   'openssh-server',
@@ -118,7 +118,7 @@ if [ ! -e $formats/$name ]; then cat /usr/lib/binfmt.d/$name.conf >$formats/regi
  * The disk with Debian, created once. Returns its path without the extension; its kernel, if it has
  * one, is next to it.
  */
-export const debianDisk = (use: Use, { kind, arch }: Kernel): string => {
+export const debianDisk = (use: MachinePurpose, { kind, arch }: Kernel): string => {
   const console = packageFile('test/vm/console.sh')
   const kernel = kind === 'user-mode' ? [] : [`linux-image-cloud-${arch}`, 'initramfs-tools']
   const include = [...system, ...packagesByUse[use], ...kernel].join(',')

@@ -6,7 +6,7 @@ import { type Machine, machineCommand } from './command.js'
 import { debianDisk, quorateDisk, security } from './image.js'
 import type { Kernel } from './kernel.js'
 
-export interface Response {
+export interface VmScriptResult {
   exit: number
   output: string
 }
@@ -14,7 +14,7 @@ export interface Response {
 /** A virtual machine with Debian, systemd and cgroup v2. */
 export interface VirtualMachine {
   /** Runs a shell script as root and waits for it to exit. */
-  sh(script: string): Promise<Response>
+  sh(script: string): Promise<VmScriptResult>
   /** Stops the machine and removes its disks. */
   remove(): Promise<void>
 }
@@ -95,7 +95,7 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
     clearTimeout(timer)
   }
 
-  const sh = async (script: string): Promise<Response> => {
+  const sh = async (script: string): Promise<VmScriptResult> => {
     child.stdin?.write(`${Buffer.from(script).toString('base64')}\n`)
     const [exit, output = ''] = (await readLine()).split(' ')
     return { exit: Number(exit), output: Buffer.from(output, 'base64').toString('utf8') }

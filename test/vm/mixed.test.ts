@@ -13,11 +13,11 @@ import { isProbePod } from '../../src/observe/probes.js'
 import { probeName, probePort } from '../../src/render/probe.js'
 import { machine } from '../e2e/clusters.js'
 import { labImage, labState, machinesOnly } from '../e2e/support.js'
-import { otherProcessor } from '../image/images.js'
+import { otherArch } from '../image/images.js'
 import { openLaptop } from '../laptop/laptop.js'
-import { foreignPrograms } from './foreign-programs.js'
+import { crossCompileBinaries } from './cross-compile.js'
 import { startMachine, type VirtualMachine } from './machine.js'
-import { asHost, kubectl } from './single-host.js'
+import { kubectl, renderHostSetup } from './single-host.js'
 
 /**
  * An emulated worker with the other architecture joins a cluster. Each test needs the one before.
@@ -42,7 +42,7 @@ beforeAll(async () => {
     emit: () => undefined,
   })
 
-  const foreignBundle = await foreignPrograms(bundle)
+  const foreignBundle = await crossCompileBinaries(bundle)
   const empty = join(root, 'empty')
   mkdirSync(empty)
   await lab.prepare(undefined, { pulls: false })
@@ -74,11 +74,13 @@ beforeAll(async () => {
 
   const start = async () => {
     worker = await startMachine(
-      { kind: 'emulated', arch: otherProcessor },
+      { kind: 'emulated', arch: otherArch },
       { use: 'worker', card: 1, network },
     )
 
-    const { exit, output } = await worker.sh(asHost('w-1', address, `${lab.paths.identity}.pub`))
+    const { exit, output } = await worker.sh(
+      renderHostSetup('w-1', address, `${lab.paths.identity}.pub`),
+    )
     expect(exit, output).toBe(0)
 
     appendFileSync(laptop.ssh.knownHostsFile, `${address} ${output.trim()}\n`)
@@ -115,7 +117,7 @@ it('machine add gives the worker its own binaries and images', async () => {
   expect(changedSteps, err).toContain('worker/start/w-1')
 
   const getArchitectures = () => get(`nodes -o jsonpath='{.items[*].status.nodeInfo.architecture}'`)
-  await expect.poll(getArchitectures, pollOptions).toBe(`${getLocalArch()} ${otherProcessor}`)
+  await expect.poll(getArchitectures, pollOptions).toBe(`${getLocalArch()} ${otherArch}`)
 })
 
 it('pods of both architectures reach each other, a Service and the API by its name', async () => {

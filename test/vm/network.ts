@@ -24,7 +24,7 @@ export const removeNetwork = (): void => {
  * a killed run. QEMU needs tap devices. A user mode kernel reads raw packets, so the devices must
  * not leave checksums and segments to hardware.
  */
-export const makeNetwork = (address: string, cards: number, kernel: Kernel): void => {
+export const createVmNetwork = (address: string, cards: number, kernel: Kernel): void => {
   installPackages('iproute2', 'ethtool')
   removeNetwork()
 

@@ -7,7 +7,7 @@ import { runProcess } from '../../src/machine/process.js'
 import { quorate } from '../e2e/quorate.js'
 import type { Kernel } from './kernel.js'
 import { hostTiming, startMachine, type VirtualMachine } from './machine.js'
-import { inNetwork, makeNetwork, removeNetwork } from './network.js'
+import { createVmNetwork, inNetwork, removeNetwork } from './network.js'
 
 const address = '10.99.0.21'
 export const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
@@ -16,7 +16,11 @@ export const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
  * A script that connects a new machine to 10.99.0.0/24, lets root log in with a key, and prints its
  * host key.
  */
-export const asHost = (name: string, address: string, publicKeyFile: string): string => `set -e
+export const renderHostSetup = (
+  name: string,
+  address: string,
+  publicKeyFile: string,
+): string => `set -e
 hostnamectl set-hostname ${name}; echo '127.0.1.1 ${name}' >>/etc/hosts
 card=$(basename "$(dirname "$(grep -l '^52:54' /sys/class/net/*/address)")")
 for unit in systemd-resolved haproxy keepalived nginx docker.socket docker containerd; do
@@ -90,11 +94,11 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
   }, 1_800_000)
 
   beforeAll(async () => {
-    makeNetwork('10.99.0.254/24', 1, kernel)
+    createVmNetwork('10.99.0.254/24', 1, kernel)
     await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(cwd, 'key')])
     machine = await startMachine(kernel, { use: 'host', card: 1 })
 
-    const hostKey = await sh(asHost('cp-1', address, join(cwd, 'key.pub')))
+    const hostKey = await sh(renderHostSetup('cp-1', address, join(cwd, 'key.pub')))
     writeFileSync(join(cwd, 'known_hosts'), `${address} ${hostKey}\n`)
   }, 900_000)
 

@@ -1,8 +1,8 @@
 import { describe, it } from 'vitest'
-import { drilledLab, exampleSpec, ofReach } from './drilled.js'
+import { reachabilityFaults, readExampleSpec, setUpDrillLab } from './drilled.js'
 
 describe.each(['haproxy', 'nginx'])('%s and keepalived on the control planes', (proxy) => {
-  const spec = exampleSpec('stacked')
+  const spec = readExampleSpec('stacked')
   const machines = spec.machines
     .filter(({ roles }) => !roles.includes('balancer'))
     .map((machine) =>
@@ -11,13 +11,13 @@ describe.each(['haproxy', 'nginx'])('%s and keepalived on the control planes', (
         : machine,
     )
 
-  const drill = drilledLab(`t-beside-${proxy}`, {
+  const drill = setUpDrillLab(`t-beside-${proxy}`, {
     ...spec,
     balancer: `${proxy}-keepalived`,
     machines,
   })
 
   it('pass the faults that cut a balancer off', async () => {
-    await drill(...ofReach, 'control-plane-deaf', 'overload-processor')
+    await drill(...reachabilityFaults, 'control-plane-deaf', 'overload-processor')
   })
 })

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { drilledLab, exampleSpec } from './drilled.js'
+import { readExampleSpec, setUpDrillLab } from './drilled.js'
 
-const drill = drilledLab('t-whole', exampleSpec('stacked'))
+const drill = setUpDrillLab('t-whole', readExampleSpec('stacked'))
 
 it('the default cluster passes every fault with the full score, and a reboot fails no request', async () => {
   const { score, faults } = await drill()

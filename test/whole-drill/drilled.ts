@@ -5,14 +5,14 @@ import { packageFile } from '../../src/package.js'
 import { clusters } from '../e2e/clusters.js'
 import { imageArchives } from '../in-use/images.js'
 
-export const exampleSpec = (name: string) =>
+export const readExampleSpec = (name: string) =>
   parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8')).spec
 
 /**
  * Builds a lab with the application of the tutorial. Returns a function that drills it, and expects
  * every fault and the application to pass.
  */
-export const drilledLab = (name: string, spec) => {
+export const setUpDrillLab = (name: string, spec) => {
   const lab = clusters(name)
   const file = lab.file(name, spec)
   beforeAll(async () => {
@@ -54,4 +54,4 @@ export const drilledLab = (name: string, spec) => {
 }
 
 /** Faults in which the virtual IP must leave a holder that is cut off, or must stay. */
-export const ofReach = ['holder-deaf', 'holder-without-servers', 'apiservers-cut']
+export const reachabilityFaults = ['holder-deaf', 'holder-without-servers', 'apiservers-cut']

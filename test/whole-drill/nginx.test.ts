@@ -1,11 +1,11 @@
 import { it } from 'vitest'
-import { drilledLab, exampleSpec, ofReach } from './drilled.js'
+import { reachabilityFaults, readExampleSpec, setUpDrillLab } from './drilled.js'
 
-const drill = drilledLab('t-whole-nginx', exampleSpec('nginx'))
+const drill = setUpDrillLab('t-whole-nginx', readExampleSpec('nginx'))
 
 it('a cluster with nginx passes the faults that the proxy must notice or that target it', async () => {
   await drill(
-    ...ofReach,
+    ...reachabilityFaults,
     'apiserver-kill',
     'apiserver-freeze',
     'apiserver-stop',

@@ -1,7 +1,7 @@
 import { it } from 'vitest'
-import { drilledLab, exampleSpec } from './drilled.js'
+import { readExampleSpec, setUpDrillLab } from './drilled.js'
 
-const drill = drilledLab('t-whole-node-local', exampleSpec('node-local'))
+const drill = setUpDrillLab('t-whole-node-local', readExampleSpec('node-local'))
 
 it('a cluster with a proxy on each node passes the faults that the proxies must notice', async () => {
   await drill(

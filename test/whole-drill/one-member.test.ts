@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { clusters } from '../e2e/clusters.js'
-import { exampleSpec } from './drilled.js'
+import { readExampleSpec } from './drilled.js'
 
 const lab = clusters('t-whole-one-member')
-const file = lab.file('t-whole-one-member', exampleSpec('single'))
+const file = lab.file('t-whole-one-member', readExampleSpec('single'))
 
 it('a drill with one etcd member evaluates its faults, and finds the single point of failure', async () => {
   await lab.ok(['up', file])

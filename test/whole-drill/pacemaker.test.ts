@@ -1,11 +1,11 @@
 import { it } from 'vitest'
-import { drilledLab, exampleSpec, ofReach } from './drilled.js'
+import { reachabilityFaults, readExampleSpec, setUpDrillLab } from './drilled.js'
 
-const drill = drilledLab('t-whole-pacemaker', exampleSpec('pacemaker'))
+const drill = setUpDrillLab('t-whole-pacemaker', readExampleSpec('pacemaker'))
 
 it('three machines with Pacemaker pass the faults of the virtual IP', async () => {
   await drill(
-    ...ofReach,
+    ...reachabilityFaults,
     'proxy-freeze',
     'proxy-stop',
     'corosync-kill',

@@ -1,7 +1,7 @@
 import { it } from 'vitest'
-import { drilledLab, exampleSpec } from './drilled.js'
+import { readExampleSpec, setUpDrillLab } from './drilled.js'
 
-const drill = drilledLab('t-whole-separate-etcd', exampleSpec('separate-etcd'))
+const drill = setUpDrillLab('t-whole-separate-etcd', readExampleSpec('separate-etcd'))
 
 it('a cluster with separate etcd passes the faults that affect etcd', async () => {
   await drill(

@@ -111,8 +111,9 @@ it(
     const keepChecking = async (): Promise<void> => {
       while (shouldContinue()) {
         const { exit, out } = await run(['check', path])
-        if (exit !== 0)
+        if (exit !== 0) {
           failedChecks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
+        }
         await sleep(20_000)
       }
     }

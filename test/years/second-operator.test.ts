@@ -9,7 +9,7 @@ import { knownVersions } from '../../src/config/versions.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../src/lab/network.js'
 import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
-import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
+import { type CommandExit, quorate, type RunOptions } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
 
 /**
@@ -71,7 +71,7 @@ describe('two operators with different computers', () => {
     operator: string,
     args: readonly string[],
     options: Partial<RunOptions> = {},
-  ): Promise<Ended> => {
+  ): Promise<CommandExit> => {
     const home = join(cwd, operator)
     mkdirSync(home, { recursive: true })
     return quorate(args, {
@@ -83,7 +83,7 @@ describe('two operators with different computers', () => {
     }).ended
   }
 
-  const ok = async (operator: string, ...args: string[]): Promise<Ended> => {
+  const ok = async (operator: string, ...args: string[]): Promise<CommandExit> => {
     const outcome = await runAs(operator, args)
     expect(outcome.exit, `${args.join(' ')}\n${outcome.out}${outcome.err}`).toBe(0)
     return outcome
@@ -118,7 +118,8 @@ describe('two operators with different computers', () => {
     )
 
     const fetchedFile = (JSON.parse(adoption.out) as { file: string }).file
-    const upgrade = (): Promise<Ended> => runAs('second', ['upgrade', fetchedFile, '-o', 'json'])
+    const upgrade = (): Promise<CommandExit> =>
+      runAs('second', ['upgrade', fetchedFile, '-o', 'json'])
     let outcome = await upgrade()
 
     // The lock of the first one expires after 90 seconds.

@@ -50,15 +50,15 @@ export interface MeasuredWork<T> {
    * A row for each class of clients: new connections without and with one retry, writes, and
    * requests from pods if there are workers.
    */
-  felt: ProbeResult[]
+  clientOutages: ProbeResult[]
   load: Load
   /**
-   * What the objects of the probed applications showed at the start. Their rows in `felt` are named
+   * What the objects of the probed applications showed at the start. Their rows in `clientOutages` are named
    * by their URLs.
    */
   applications: ApplicationFacts[]
   /**
-   * Reason if the measurement ended before the work. `felt` then covers only the time until then.
+   * Reason if the measurement ended before the work. `clientOutages` then covers only the time until then.
    */
   incomplete?: string
 }
@@ -127,7 +127,7 @@ export const measureDuring = async <T>(
 
     return {
       result,
-      felt: impact,
+      clientOutages: impact,
       load: clients.load,
       applications,
       ...(incomplete === undefined ? {} : { incomplete }),

@@ -144,10 +144,10 @@ type ReadOnlySessionOptions = CommandOptions &
       | 'bundleDigest'
       | 'bundleVersions'
       | 'dataLost'
-      | 'beginsAgain'
+      | 'replacesData'
       | 'renewsInMemory'
       | 'unreachable'
-      | 'excused'
+      | 'toleratedFailures'
     >
   >
 

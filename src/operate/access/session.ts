@@ -36,7 +36,7 @@ export interface SessionOptions extends Permissions {
   /** Hosts that did not respond to the inspection. */
   uninspected?: ReadonlySet<string>
   /** The cluster restarts with other data, so it counts as new even if it served before. */
-  beginsAgain?: boolean | undefined
+  replacesData?: boolean | undefined
   /**
    * For plans: certificates that a change would renew are issued in memory, so that the steps see
    * the resulting differences.
@@ -44,7 +44,7 @@ export interface SessionOptions extends Permissions {
   renewsInMemory?: boolean
   /** Machines that just failed to respond. They are queried again only after `ctx.forget`. */
   unreachable?: readonly string[]
-  excused?: ToleratedFailures | undefined
+  toleratedFailures?: ToleratedFailures | undefined
 }
 
 const formatEtcdEndpoints = ({ etcd }: Cluster): string =>
@@ -59,7 +59,7 @@ export interface Session extends ClusterClients {
   /** Undefined for an observed cluster, and in a read-only session of a cluster without keys. */
   pki: Pki | ReadOnlyPki | undefined
   /** Failures that the gates and the final checks tolerate. Default: none. */
-  excused?: ToleratedFailures | undefined
+  toleratedFailures?: ToleratedFailures | undefined
 }
 
 const openSessionPki = async (
@@ -131,7 +131,7 @@ export const openSession = async (
 
   // Read once for the whole session: the members of a cluster that is being created must not be
   // treated as joining a cluster in service.
-  const inService = !options.beginsAgain && existsSync(state.served)
+  const inService = !options.replacesData && existsSync(state.served)
 
   const recordedSpecs = await readPossibleSpecs(state)
   const [running] = recordedSpecs
@@ -172,7 +172,7 @@ export const openSession = async (
     ...access,
     ctx,
     pki,
-    excused: options.excused,
+    toleratedFailures: options.toleratedFailures,
     close: async () => {
       await access.close()
       await host?.close()

@@ -88,6 +88,6 @@ export const withUnfinishedRestore = async <Options extends BuildOptions>(
   return {
     ...intent,
     restore: { stages: postRestoreStages, work: buildAfterRestoreWork(recordStage) },
-    beginsAgain: stage === 'begin',
+    replacesData: stage === 'begin',
   }
 }

@@ -34,7 +34,7 @@ export const saveVerifiedBackup = async (
     await compareContent(manifest, {
       name,
       path: snapshotPath,
-      withWorkplace: withRunner,
+      withScratchRunner: withRunner,
       signal: session.ctx.signal,
     })
 

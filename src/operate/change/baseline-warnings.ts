@@ -12,19 +12,20 @@ import { getBaselineFailures } from './tolerated-failures.js'
  * repair, edits that it keeps.
  */
 export const warnOfBaseline = (
-  { baseline, options: { emit, excused } }: ChangeContext,
+  { baseline, options: { emit, toleratedFailures } }: ChangeContext,
   plan: Plan,
 ): void => {
   const severity = 'warning'
   const { kind } = baseline.intent
   if (kind !== 'apply' && kind !== 'maintenance') return
 
-  for (const machine of excused.workers) {
+  for (const machine of toleratedFailures.workers) {
     emit({ type: 'warned', problem: problem('worker-left-out', {}, { machine, severity }) })
   }
 
   const failures = listFailedChecks(baseline).filter(
-    (result) => result.verdict === 'False' && excused.claims[result.id] !== undefined,
+    (result) =>
+      result.verdict === 'False' && toleratedFailures.failedChecks[result.id] !== undefined,
   )
   for (const { result } of groupByRootCause(failures)) {
     if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
@@ -50,7 +51,7 @@ export const compareWithBaseline = async (
 ): Promise<void> => {
   if (baseline.checks.length === 0 || options.signal.aborted) return
 
-  const before = { ...getBaselineFailures(baseline), workers: options.excused.workers }
+  const before = { ...getBaselineFailures(baseline), workers: options.toleratedFailures.workers }
   const after = checks ?? (await runChecksWithout(await session(), before.workers))
   const regressions = after.filter((result) => !isNoWorse(before, result))
 

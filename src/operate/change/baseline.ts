@@ -129,7 +129,7 @@ export const observeBaseline = async (
   const baseline = { ...identified, absent, checks }
 
   const mayBeResuming =
-    identified.intent.stops !== undefined && listFailedChecks(baseline).length > 0
+    identified.intent.stoppedMachines !== undefined && listFailedChecks(baseline).length > 0
   if (!mayBeResuming) return baseline
 
   return { ...baseline, drainedNodes: await listDrainedNodes(session) }

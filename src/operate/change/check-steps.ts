@@ -60,11 +60,11 @@ const getCheckOptions = async (
   session: Session,
   cluster: Cluster,
 ): Promise<ObserveOptions & { accepts: (result: CheckResult) => boolean }> => {
-  const { excused = noToleratedFailures } = session
+  const { toleratedFailures = noToleratedFailures } = session
   return {
     ...(await getObserveOptions(session)),
-    cluster: withoutMachines(cluster, excused.workers),
-    accepts: (result) => isNoWorse(excused, result),
+    cluster: withoutMachines(cluster, toleratedFailures.workers),
+    accepts: (result) => isNoWorse(toleratedFailures, result),
   }
 }
 

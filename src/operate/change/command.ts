@@ -23,9 +23,9 @@ export interface Intent {
   /** The machines that the operator named. */
   machines?: readonly string[]
   /** Machines that the command stops entirely, one batch after another, unless they are absent. */
-  stops?: readonly string[]
+  stoppedMachines?: readonly string[]
   /** The command can repair the machines that it changes, so it waits until they serve. */
-  repairs?: boolean
+  canRepair?: boolean
   /** The operator accepts a temporary outage of a cluster function, such as etcd. */
   force?: boolean
   /** Machines that may leave the cluster. Default: none. */

@@ -23,7 +23,7 @@ export interface ChangeContext<Options extends CommandOptions = CommandOptions> 
   /** The target's connections stay open until the command ends. */
   target: Target
   /** The signal in these options also aborts if the lock on the hosts is lost. */
-  options: Options & HostsLocked & { excused: ToleratedFailures }
+  options: Options & HostsLocked & { toleratedFailures: ToleratedFailures }
   baseline: Baseline
   /** Returns a read-only session of the running cluster. All calls share one session. */
   session: () => Promise<Session>
@@ -86,12 +86,12 @@ export const withBaseline = async <Result, Options extends CommandOptions>(
 
   try {
     const baseline = await observeBaseline(identified, getSession)
-    const excused = findToleratedFailures(baseline)
+    const toleratedFailures = findToleratedFailures(baseline)
     return await work({
       target,
-      options: { ...options, excused },
+      options: { ...options, toleratedFailures },
       baseline,
-      session: async () => ({ ...(await getSession()), excused }),
+      session: async () => ({ ...(await getSession()), toleratedFailures }),
     })
   } finally {
     // If the session failed to open, the caller of `getSession` has already received the error.

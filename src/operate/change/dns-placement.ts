@@ -17,10 +17,10 @@ const requiredChecks = /^(dns|nodes|workload)\//
  * Completes a CoreDNS rollout, and moves the replicas back to the workers. The checks have already
  * passed, and run again after each of these two actions.
  */
-const createDnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => ({
+const createDnsPlacementWork = ({ toleratedFailures }: Session, checks: StepWork): StepWork => ({
   observe: async (ctx) => {
-    const hasAbsentWorkers = Boolean(excused?.workers.length)
-    const failedCheckIds = Object.keys(excused?.claims ?? {})
+    const hasAbsentWorkers = Boolean(toleratedFailures?.workers.length)
+    const failedCheckIds = Object.keys(toleratedFailures?.failedChecks ?? {})
     const isDegraded = hasAbsentWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
     if (isDegraded) return { state: 'done' }
 

@@ -43,7 +43,7 @@ export const runMeasured = async <T>(
     ...(signal ? { signal } : {}),
   })
 
-  const clients = measurement.felt.map((result) =>
+  const clients = measurement.clientOutages.map((result) =>
     toClientFigures(result, measurement.applications),
   )
   emit({

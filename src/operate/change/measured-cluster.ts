@@ -9,15 +9,18 @@ import type { Provider } from '../provider/provider.js'
  * has no keys for it, and probe-invalid.
  */
 export const toMeasuredCluster = async (
-  session: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'excused'>,
+  session: Pick<
+    Session,
+    'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'toleratedFailures'
+  >,
   provider: Provider,
   probes?: readonly string[],
 ): Promise<MeasuredCluster> => {
-  const { cluster, fleet, excused } = session
+  const { cluster, fleet, toleratedFailures } = session
   const { api, connections } = await getCurrentAccess(session)
 
   return {
-    cluster: withoutMachines(cluster, excused?.workers ?? []),
+    cluster: withoutMachines(cluster, toleratedFailures?.workers ?? []),
     fleet,
     connections,
     probes: parseProbes(probes),

@@ -31,7 +31,7 @@ const queryTimeoutMs = 3000
 const listPassingPodChecks = async (session: Session): Promise<string[]> => {
   if (!session.connections) return []
 
-  const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
+  const cluster = withoutMachines(session.cluster, session.toleratedFailures?.workers ?? [])
   const results = await checkUntilStable({
     ...(await getObserveOptions(session)),
     cluster,

@@ -7,7 +7,7 @@ import { clusterFunctions, findFunctionsLostWithout } from './cluster-functions.
 const groupMachinesByCheck = (
   failures: readonly CheckResult[],
   excludedMachines: readonly string[] = [],
-): ToleratedFailures['claims'] =>
+): ToleratedFailures['failedChecks'] =>
   Object.fromEntries(
     failures.map(({ id, machines = [] }) => [
       id,
@@ -18,7 +18,7 @@ const groupMachinesByCheck = (
 /** Everything that failed at the baseline. */
 export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
   workers: baseline.absent,
-  claims: groupMachinesByCheck(listFailedChecks(baseline)),
+  failedChecks: groupMachinesByCheck(listFailedChecks(baseline)),
 })
 
 /**
@@ -27,11 +27,11 @@ export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
 const findToleratedByApply = (baseline: Baseline): ToleratedFailures => {
   const { cluster, absent } = baseline
   const userRepairedIds = listRequiredChecks(cluster)
-    .filter((check) => check.userRepairs(cluster))
+    .filter((check) => check.needsManualRepair(cluster))
     .map(({ id }) => id)
   const failures = listFailedChecks(baseline).filter(({ id }) => userRepairedIds.includes(id))
 
-  return { workers: absent, claims: groupMachinesByCheck(failures) }
+  return { workers: absent, failedChecks: groupMachinesByCheck(failures) }
 }
 
 const listDownMachines = (baseline: Baseline): string[] => {
@@ -58,8 +58,8 @@ const listDownMachines = (baseline: Baseline): string[] => {
 const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
   const { cluster, intent, absent } = baseline
   const changedMachines =
-    intent.stops ?? intent.machines ?? cluster.machines.map(({ name }) => name)
-  const repairableMachines = intent.repairs ? changedMachines : []
+    intent.stoppedMachines ?? intent.machines ?? cluster.machines.map(({ name }) => name)
+  const repairableMachines = intent.canRepair ? changedMachines : []
 
   const downMachines = listDownMachines(baseline)
   const machinesToRepair = downMachines.filter(
@@ -83,7 +83,10 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
 
   return {
     workers: [...new Set([...absent, ...ignoredWorkers])],
-    claims: groupMachinesByCheck(listFailedChecks(baseline).filter(isTolerated), machinesToRepair),
+    failedChecks: groupMachinesByCheck(
+      listFailedChecks(baseline).filter(isTolerated),
+      machinesToRepair,
+    ),
   }
 }
 

@@ -274,7 +274,7 @@ const readSources = async (
   platforms: string[],
   { name, emit, signal }: Pick<LoadOptions, 'name' | 'emit' | 'signal'>,
 ): Promise<NamedImage[]> => {
-  const onLacking = ({ problem }: ProblemError): void =>
+  const onMissing = ({ problem }: ProblemError): void =>
     emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
 
   const variantsByName = new Map<string, NamedImage[]>()
@@ -288,7 +288,7 @@ const readSources = async (
     const startedMs = performance.now()
     emit({ type: 'step.started', step, title })
 
-    const readOptions = { name, emit, signal, onProgress, onLacking }
+    const readOptions = { name, emit, signal, onProgress, onMissing }
     const images = await readImagesForPlatforms(source, scratch, platforms, readOptions)
     for (const [imageName, variants] of groupBy(images, (image) => image.name)) {
       variantsByName.set(imageName, variants)

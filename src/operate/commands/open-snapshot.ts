@@ -34,7 +34,7 @@ export const toLocalSnapshot = (
   target: Target,
   { emit, signal, source = 'auto' }: SnapshotOptions,
 ): LocalSnapshot => {
-  const withWorkplace: WithScratchRunner = async (work) => {
+  const withScratchRunner: WithScratchRunner = async (work) => {
     // Uses separate connections, because the command may not have opened its session yet.
     const scratchTarget = target.provider.isLocal
       ? target
@@ -51,7 +51,7 @@ export const toLocalSnapshot = (
     }
   }
 
-  return { name, path: snapshotPath, withWorkplace, signal }
+  return { name, path: snapshotPath, withScratchRunner, signal }
 }
 
 /**

@@ -81,7 +81,7 @@ const validateStartup = async (
   const session = await getSession()
   const hasNode = nodes(session.cluster).some(({ name }) => names.includes(name))
   const checkIds = ['machines/startup', ...(hasNode ? ['cluster/objects'] : [])]
-  const cluster = withoutMachines(session.cluster, session.excused?.workers ?? [])
+  const cluster = withoutMachines(session.cluster, session.toleratedFailures?.workers ?? [])
 
   const results = await checkCluster({
     ...(await getObserveOptions(session)),
@@ -142,8 +142,8 @@ const buildRebootProposal = async (
     intent: {
       kind: 'maintenance',
       machines: requiredMachines,
-      stops: selectedMachines,
-      repairs: true,
+      stoppedMachines: selectedMachines,
+      canRepair: true,
       force,
     },
     validate: async (context) =>

@@ -83,7 +83,7 @@ export const restore = async (
   backup: OpenBackup,
   typedName: string | undefined,
   options: ApplyOptions,
-  { isTrial: isTestRestore = false }: { isTrial?: boolean } = {},
+  { isTestRestore = false }: { isTestRestore?: boolean } = {},
 ): Promise<ApplyResult> => {
   const { target, manifest, contents } = backup
   const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
@@ -105,7 +105,7 @@ export const restore = async (
     return {
       repair: [],
       edit: (pki) => importBackupEncryptionKeys(context, contents, pki),
-      beginsAgain: true,
+      replacesData: true,
       addons: 'none',
       absent,
       restore: {

@@ -106,7 +106,9 @@ export const proveBackup = async (
     await compareContent(manifest, toLocalSnapshot(openedBackup, openedBackup.target, options))
 
     const restorableBackup = await shrinkToQuota(openedBackup, options)
-    const { checks, ms } = await restore(restorableBackup, cluster, options, { isTrial: true })
+    const { checks, ms } = await restore(restorableBackup, cluster, options, {
+      isTestRestore: true,
+    })
 
     const failedCheck = checks.find((check) => check.verdict !== 'True')
     if (failedCheck) {

@@ -1,10 +1,8 @@
 import { until } from '../../base/until.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
-import { getApplicationName, isFinished, type Pod } from '../../drain/pods.js'
+import { corednsName, getApplicationName, isFinished, type Pod } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
-
-export const corednsName = 'Deployment kube-system/coredns'
 
 /** Time limit for the replacement of one replica. */
 export const replicaTimeoutMs = 180_000

@@ -1,6 +1,12 @@
 import type { ApiAccess } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
-import { getApplicationName, isMovable, isPodTerminating, type Pod } from '../../drain/pods.js'
+import {
+  corednsName,
+  getApplicationName,
+  isMovable,
+  isPodTerminating,
+  type Pod,
+} from '../../drain/pods.js'
 import { readCachedWorkloads, type Workloads } from '../../drain/workloads.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Loss } from '../../model/plan.js'
@@ -9,7 +15,7 @@ import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
 import type { ObjectReview } from '../edits/managed-objects.js'
 import { formatObjectName } from '../edits/object-record.js'
 import { replacesServingPods } from '../kube-proxy-rollout.js'
-import { corednsName, type Deployment, isCorednsPod } from './deployment.js'
+import { type Deployment, isCorednsPod } from './deployment.js'
 
 /** The value of the PriorityClass system-cluster-critical. */
 const criticalPriority = 2_000_000_000

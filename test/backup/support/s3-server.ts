@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TestCa } from '../../client/support/certificates.js'
 import { freePort } from '../../client/support/etcd-cluster.js'
-import { endChild } from '../../end-child.js'
+import { killChildProcess } from '../../kill-child.js'
 
 /** Path of the versitygw binary. Without it, tests that need it are skipped with a message. */
-export const s3Program = (): string | undefined => {
+export const findS3ServerBinary = (): string | undefined => {
   const path = process.env.QUORATE_S3_SERVER
   if (path && existsSync(path)) return path
 
@@ -118,7 +118,7 @@ export class S3Server {
 
   async stop(): Promise<void> {
     this.relay.close()
-    await endChild(this.process)
+    await killChildProcess(this.process)
     await rm(this.directory, { recursive: true, force: true })
   }
 }

@@ -3,9 +3,9 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, vi } from 'vitest'
 import { stringify } from 'yaml'
+import { objects } from '../../features/addons/support/addons.js'
 import { findHelm } from '../../in-use/helm.js'
-import { objects } from '../../steps/support/addons.js'
-import type { Setting } from './trial.js'
+import type { Setting } from './settings-lab.js'
 
 const waitOptions = { timeout: 180_000, interval: 2000 }
 

@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import type { Setting } from './trial.js'
+import type { Setting } from './settings-lab.js'
 
 const files = readdirSync(import.meta.dirname).filter((name) => name.endsWith('.setting.ts'))
 

@@ -2,9 +2,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, vi } from 'vitest'
 import { stringify } from 'yaml'
-import type { Setting, Trial } from './trial.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
-export const write = (lab: Trial, name: string, content: unknown): string => {
+export const writeYamlFile = (lab: SettingsLab, name: string, content: unknown): string => {
   writeFileSync(join(lab.cwd, name), stringify(content), { mode: 0o600 })
   return name
 }
@@ -18,7 +18,11 @@ export const addFiles = (spec, component: string, files: object): void => {
 }
 
 /** Runs a script on all machines with a role, and returns the distinct outputs. */
-const collectOutputs = async (lab: Trial, role: string, script: string): Promise<string[]> => [
+const collectOutputs = async (
+  lab: SettingsLab,
+  role: string,
+  script: string,
+): Promise<string[]> => [
   ...new Set(
     await Promise.all(lab.machines(role).map(async (host) => (await lab.ssh(host, script)).trim())),
   ),
@@ -26,7 +30,7 @@ const collectOutputs = async (lab: Trial, role: string, script: string): Promise
 
 const waitOptions = { timeout: 90_000, interval: 1000 }
 
-const readQuotas = (lab: Trial) =>
+const readQuotas = (lab: SettingsLab) =>
   collectOutputs(
     lab,
     'etcd',
@@ -35,21 +39,21 @@ const readQuotas = (lab: Trial) =>
 
 const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 
-const readTokenStatus = (lab: Trial) =>
+const readTokenStatus = (lab: SettingsLab) =>
   collectOutputs(
     lab,
     'control-plane',
     `curl -sk -o /dev/null -w '%{http_code}' -H 'Authorization: Bearer token-of-a-file' $(${kubectl} config view -o 'jsonpath={.clusters[0].cluster.server}')/api`,
   )
 
-const needsDisk = (lab: Trial) =>
+const needsDisk = (lab: SettingsLab) =>
   collectOutputs(
     lab,
     'etcd',
     'test -e /var/lib/etcd/.own-disk -o -e /proc/$(pidof etcd)/root/own-disk && echo yes || true',
   )
 
-const hasVariable = (lab: Trial) =>
+const hasVariable = (lab: SettingsLab) =>
   collectOutputs(
     lab,
     'control-plane',
@@ -62,7 +66,7 @@ export const auditPolicy: Setting = {
   addTo: (spec, lab) => {
     const rules = [{ level: 'Metadata', resources: [{ group: '', resources: ['configmaps'] }] }]
     addFiles(spec, 'apiServer', {
-      'audit-policy-file': write(lab, 'audit.yaml', {
+      'audit-policy-file': writeYamlFile(lab, 'audit.yaml', {
         apiVersion: 'audit.k8s.io/v1',
         kind: 'Policy',
         rules,
@@ -144,7 +148,7 @@ export const settings: Setting[] = [
 
       spec.controlPlane = {
         ...spec.controlPlane,
-        patches: [write(lab, 'kube-controller-manager+strategic.yaml', patch)],
+        patches: [writeYamlFile(lab, 'kube-controller-manager+strategic.yaml', patch)],
       }
     },
     expectOn: (lab) =>

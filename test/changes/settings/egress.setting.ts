@@ -6,7 +6,7 @@ import { loadClusterFile } from '../../../src/config/load.js'
 import { openLab } from '../../../src/lab/lab.js'
 import { run } from '../../image/images.js'
 import { login, privateRegistry, registryConfig } from '../../image/private-registry.js'
-import type { Setting, Trial } from './trial.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
 const server = '10.99.0.11'
 /** Only the machine of the proxy knows this name. */
@@ -14,7 +14,7 @@ const behindProxy = 'behind.test:5443'
 const proxyPassword = 'through-the-wall'
 let caFile = ''
 
-const prepare = async (lab: Trial) => {
+const prepare = async (lab: SettingsLab) => {
   const registry = await privateRegistry(
     mkdtempSync(join(lab.cwd, 'registry-')),
     `IP:${server},DNS:behind.test`,
@@ -49,7 +49,7 @@ nft 'table inet owner { chain input { type filter hook input priority 0; tcp dpo
 }
 
 /** Whether the kubelet of w-2, the machine that tests replace, can pull an image. */
-const canPull = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
+const canPull = async ({ kubectl }: SettingsLab, image: string): Promise<boolean> => {
   const pod = `pull-${randomUUID()}`
   const overrides = JSON.stringify({ spec: { nodeName: 'w-2', terminationGracePeriodSeconds: 0 } })
   await kubectl(
@@ -75,7 +75,7 @@ const canPull = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
   return /"imageID":"[^"]/.test(finalStatus)
 }
 
-const probePort = async ({ ssh }: Trial, host: string) =>
+const probePort = async ({ ssh }: SettingsLab, host: string) =>
   (
     await ssh(
       host,

@@ -1,5 +1,5 @@
 import { expect, vi } from 'vitest'
-import type { Setting, Trial } from './trial.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
 const etcdctl =
   'etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/apiserver-etcd-client.crt --key /etc/kubernetes/pki/apiserver-etcd-client.key --endpoints https://10.99.0.21:2379'
@@ -10,7 +10,7 @@ const auditLog = '/var/log/kubernetes/audit/audit.log'
  * The distinct prefixes of all stored Secrets: `k8s` if they are not encrypted, or the provider and
  * the name of the key.
  */
-export const storedForms = async ({ ssh }: Trial): Promise<string[]> => {
+export const listSecretPrefixes = async ({ ssh }: SettingsLab): Promise<string[]> => {
   const { kvs } = JSON.parse(
     await ssh('cp-1', `${etcdctl} get /registry/secrets/ --prefix -w json`),
   )
@@ -36,7 +36,7 @@ const agent = {
   },
 }
 
-const tryHostPod = ({ run, file }: Trial, namespace: string) =>
+const tryHostPod = ({ run, file }: SettingsLab, namespace: string) =>
   run([
     'kubectl',
     '--file',
@@ -51,13 +51,13 @@ const tryHostPod = ({ run, file }: Trial, namespace: string) =>
     '--dry-run=server',
   ])
 
-const readAnonymousStatus = ({ ssh }: Trial, path: string) =>
+const readAnonymousStatus = ({ ssh }: SettingsLab, path: string) =>
   ssh(
     'cp-1',
     `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' https://10.99.0.21:6443${path}`,
   )
 
-const readOldSecret = async ({ kubectl }: Trial) =>
+const readOldSecret = async ({ kubectl }: SettingsLab) =>
   atob(await kubectl('get', 'secret', 'from-before', '-o', 'jsonpath={.data.word}'))
 
 export const hardened: Setting = {
@@ -74,7 +74,7 @@ export const hardened: Setting = {
     const { kubectl, ssh, machines } = lab
     const [name, word] = [`later-${Date.now()}`, `unreadable-${Date.now()}`]
     await kubectl('create', 'secret', 'generic', name, `--from-literal=word=${word}`)
-    expect(await storedForms(lab)).toEqual([
+    expect(await listSecretPrefixes(lab)).toEqual([
       expect.stringContaining('k8s:enc:secretbox:v1:quorate-'),
     ])
     expect(await readOldSecret(lab)).toBe('sesame')
@@ -120,7 +120,7 @@ export const hardened: Setting = {
     }
   },
   expectOff: async (lab) => {
-    expect(await storedForms(lab)).toEqual(['k8s'])
+    expect(await listSecretPrefixes(lab)).toEqual(['k8s'])
     expect(await readOldSecret(lab)).toBe('sesame')
     expect(await tryHostPod(lab, 'default')).toMatchObject({ exit: 0 })
     expect(await readAnonymousStatus(lab, '/version')).toBe('200')

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import type { Setting, Trial } from './trial.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
 const names = ['api.corp.example', 'k8s.corp.example']
 
@@ -7,7 +7,7 @@ const names = ['api.corp.example', 'k8s.corp.example']
  * curl's status for each name at each API server, and at the endpoint. 60 = the certificate is not
  * valid for the name.
  */
-const collectCurlStatuses = async (lab: Trial): Promise<string[]> => {
+const collectCurlStatuses = async (lab: SettingsLab): Promise<string[]> => {
   const addresses = [
     '10.99.0.10',
     ...lab.base.machines.flatMap(({ roles, address }) =>

@@ -1,13 +1,13 @@
 import { expect, vi } from 'vitest'
-import type { Setting, Trial } from './trial.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
 const waitOptions = { timeout: 90_000, interval: 1000 }
 const findMachine = (spec, name: string) => spec.machines.find((machine) => machine.name === name)
 
-const get = async (lab: Trial, ...args: string[]) =>
+const get = async (lab: SettingsLab, ...args: string[]) =>
   JSON.parse(await lab.kubectl('get', ...args, '-o', 'json'))
 
-const readPodCapacities = async (lab: Trial): Promise<string[]> =>
+const readPodCapacities = async (lab: SettingsLab): Promise<string[]> =>
   (await get(lab, 'nodes', 'cp-1', 'w-1', 'w-2')).items.map(({ status }) => status.capacity.pods)
 
 const kubelet: Setting = {
@@ -43,7 +43,7 @@ const kubelet: Setting = {
   },
 }
 
-const readLabelsAndTaints = async (lab: Trial) => {
+const readLabelsAndTaints = async (lab: SettingsLab) => {
   const { metadata, spec } = await get(lab, 'node', 'w-2')
   const taints = (spec.taints ?? []).flatMap(({ key }) => (key.includes('/') ? [] : [key])).sort()
   return { tier: metadata.labels.tier, owner: metadata.labels.owner, taints }
@@ -89,14 +89,14 @@ $socket->send(pack("n6", 1, 0x0100, 1, 0, 0, 0) . join("", map { pack "C/a", $_ 
 $socket->recv(my $answer, 512);
 print join ".", unpack "C4", substr $answer, -4 if unpack "x6n", $answer;`
 
-const resolveTestNames = (lab: Trial): Promise<string[]> =>
+const resolveTestNames = (lab: SettingsLab): Promise<string[]> =>
   Promise.all(
     ['db.corp.test', 'www.test'].map((name) =>
       lab.ssh('w-1', `perl -e '${dnsClient}' ${name} || true`),
     ),
   )
 
-const readDnsLimits = async (lab: Trial): Promise<string[]> => {
+const readDnsLimits = async (lab: SettingsLab): Promise<string[]> => {
   const { items } = await get(lab, '-n', 'kube-system', 'pods', '-l', 'k8s-app=kube-dns')
   return [...new Set<string>(items.map(({ spec }) => spec.containers[0].resources.limits.memory))]
 }
@@ -134,7 +134,7 @@ const dns: Setting = {
   },
 }
 
-const expectTimeout = (seconds: number) => (lab: Trial) =>
+const expectTimeout = (seconds: number) => (lab: SettingsLab) =>
   vi.waitFor(
     async () =>
       expect(

@@ -1,8 +1,8 @@
 import { afterAll, expect, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import type { CisReport } from '../../../src/check/cis/benchmark.js'
-import { type OidcProvider, startProvider } from '../../oidc/provider.js'
-import type { Setting, Trial } from './trial.js'
+import { type OidcProvider, startProvider } from '../../render/oidc/provider.js'
+import type { Setting, SettingsLab } from './settings-lab.js'
 
 const waitOptions = { timeout: 90_000, interval: 1000 }
 
@@ -10,7 +10,7 @@ let provider: OidcProvider
 afterAll(() => provider?.stop())
 
 /** The name and the groups that the API server sees, or kubectl's error. */
-const whoIs = async ({ run, write, file }: Trial, kubeconfig: string): Promise<string> => {
+const whoIs = async ({ run, write, file }: SettingsLab, kubeconfig: string): Promise<string> => {
   const args = [
     `--kubeconfig=${write('user-kubeconfig', kubeconfig)}`,
     'auth',
@@ -23,7 +23,7 @@ const whoIs = async ({ run, write, file }: Trial, kubeconfig: string): Promise<s
   return out || err
 }
 
-const buildTokenKubeconfig = async ({ ok, file }: Trial): Promise<string> => {
+const buildTokenKubeconfig = async ({ ok, file }: SettingsLab): Promise<string> => {
   const config = parse((await ok(['kubeconfig', file])).out)
   config.users[0].user = { token: await provider.logIn('alice') }
   return stringify(config)
@@ -69,7 +69,7 @@ const oidc: Setting = {
     expect(await whoIs(lab, await buildTokenKubeconfig(lab))).toContain('Unauthorized'),
 }
 
-const readCisReport = async ({ run, file }: Trial): Promise<CisReport> =>
+const readCisReport = async ({ run, file }: SettingsLab): Promise<CisReport> =>
   JSON.parse((await run(['check', file, '--cis', '-o', 'json'])).out)
 
 const cis: Setting = {

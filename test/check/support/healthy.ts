@@ -16,27 +16,30 @@ import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
 import { demo, machine } from '../../demo.js'
 
 /** With an address pool for Services, so that every check applies. */
-export const pooled: Cluster = {
+export const clusterWithPool: Cluster = {
   ...demo,
   loadBalancer: { addressPool: ['10.99.0.200-10.99.0.220'] },
 }
 
 /** A cluster whose clients are moving to another endpoint address. */
-export const moving: Cluster = {
+export const clusterWithSecondEndpoint: Cluster = {
   ...demo,
   endpoint: { ...demo.endpoint, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 52 }] },
 }
 
-export const voting: Cluster = {
+export const clusterWithPacemaker: Cluster = {
   ...demo,
   balancer: 'haproxy-pacemaker',
   machines: [...demo.machines, machine('lb-3', 13, 'c', ['balancer'])],
 }
 
-export const named: Cluster = { ...demo, endpoint: { ...demo.endpoint, name: 'api.corp.example' } }
+export const clusterWithDnsName: Cluster = {
+  ...demo,
+  endpoint: { ...demo.endpoint, name: 'api.corp.example' },
+}
 
-export const backedUp: Cluster = {
-  ...pooled,
+export const clusterWithBackups: Cluster = {
+  ...clusterWithPool,
   backup: { folder: '/mnt/backups', everyHours: 6, keep: 28, recipients: ['age1x'] },
 }
 
@@ -67,7 +70,7 @@ export const balancedGuest: Cluster = {
   ...guest,
   hosted: {
     ...hostedSettings,
-    host: pooled,
+    host: clusterWithPool,
     service: { type: 'LoadBalancer', address: '10.99.0.200' },
   },
 }

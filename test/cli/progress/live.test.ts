@@ -10,7 +10,7 @@ import {
 } from '../../../src/cli/progress/state.js'
 import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
-import { recorder, screenOf } from '../terminal.js'
+import { emulateScreen, recorder } from '../terminal.js'
 
 const style = { glyphs: selectGlyphs({}), palette: createPalette(false) }
 const startMs = Date.parse('2026-01-02T03:04:05Z')
@@ -69,8 +69,9 @@ describe('drawFrame', () => {
         (bodies, columns, rows) => {
           const state = createRunState('up', startMs)
           updateRunState(state, runStartedEvent(generateMachineNames(50)))
-          for (const [i, eventBody] of bodies.entries())
+          for (const [i, eventBody] of bodies.entries()) {
             updateRunState(state, event(eventBody, i * 500))
+          }
 
           const frame = drawFrame(state, { columns, rows }, 0, style)
           expect(frame.length).toBeLessThan(rows)
@@ -146,7 +147,7 @@ describe('startLiveProgress', () => {
     view.take(event({ type: 'step.started', step: 'a', title: 'kubelet runs', machine: 'cp-1' }))
     vi.advanceTimersByTime(2000)
 
-    const runningScreen = screenOf(err.text(), 60, 12).screen
+    const runningScreen = emulateScreen(err.text(), 60, 12).screen
     expect(runningScreen[0]).toMatch(/^\S up demo \(lab\) {2}Machines +2\.0 s$/)
     expect(runningScreen[3]).toMatch(/^ {2}cp-1 {2}▸ kubelet runs +2\.0 s$/)
     expect(runningScreen.filter((line) => line.includes('up demo'))).toHaveLength(1)
@@ -169,7 +170,7 @@ describe('startLiveProgress', () => {
     vi.advanceTimersByTime(1000)
     view.close()
 
-    const finalTerminal = screenOf(err.text(), 60, 12)
+    const finalTerminal = emulateScreen(err.text(), 60, 12)
     expect(finalTerminal.screen.filter(Boolean)).toEqual(['● Machines  2.0 s'])
     expect(finalTerminal.history).toEqual([])
     expect(err.text().endsWith('\x1b[?25h')).toBe(true)
@@ -184,7 +185,7 @@ describe('startLiveProgress', () => {
     view.take(event({ type: 'stage.done', stage: 's', ms: 1000 }, 1000))
     view.close()
 
-    expect(screenOf(err.text(), 80, 24).screen.filter(Boolean)).toEqual(['● Machines  1.0 s'])
+    expect(emulateScreen(err.text(), 80, 24).screen.filter(Boolean)).toEqual(['● Machines  1.0 s'])
   })
 
   it('reports an awaited check once, not after each attempt', () => {
@@ -198,7 +199,7 @@ describe('startLiveProgress', () => {
 
     view.close()
     expect(
-      screenOf(err.text(), 100, 12).screen.filter((line) => line.includes('it holds')),
+      emulateScreen(err.text(), 100, 12).screen.filter((line) => line.includes('it holds')),
     ).toHaveLength(1)
   })
 

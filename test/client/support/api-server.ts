@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
-import { endChild } from '../../end-child.js'
+import { killChildProcess } from '../../kill-child.js'
 import { loopbackDial } from './dial.js'
 import type { EtcdCluster } from './etcd-cluster.js'
 
@@ -158,6 +158,6 @@ export class ApiServer {
 
   async stop(): Promise<void> {
     this.client.close()
-    await endChild(this.process)
+    await killChildProcess(this.process)
   }
 }

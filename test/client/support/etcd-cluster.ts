@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { EtcdClient } from '../../../src/client/etcd.js'
-import { endChild } from '../../end-child.js'
+import { killChildProcess } from '../../kill-child.js'
 import { TestCa } from './certificates.js'
 import { loopbackDial } from './dial.js'
 
@@ -159,7 +159,7 @@ export class EtcdCluster {
 
   async kill(index: number): Promise<void> {
     const { process } = this.members[index] ?? {}
-    if (process) await endChild(process)
+    if (process) await killChildProcess(process)
   }
 
   /** Starts a killed member again, with the same flags. */

@@ -48,7 +48,7 @@ export const openPage = async (
 }
 
 /** The machines that the drawing shows with this attribute: `data-holds`, or `data-mark=bad`. */
-export const drawnWith = (page: Page, attribute: string): Promise<(string | null)[]> =>
+export const listDrawnMachines = (page: Page, attribute: string): Promise<(string | null)[]> =>
   page
     .locator(`svg.map [${attribute}]`)
     .evaluateAll((elements) => elements.map((element) => element.getAttribute('data-machine')))

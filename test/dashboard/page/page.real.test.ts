@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { serveDashboard } from '../../../src/dashboard/server/serve.js'
 import type { View } from '../../../src/model/view.js'
 import { packageFile } from '../../../src/package.js'
-import { drawnWith, openPage, startBrowser } from './browser.js'
+import { listDrawnMachines, openPage, startBrowser } from './browser.js'
 import { sampleDrill, sampleReports, sampleSnapshot } from './views.js'
 
 let browser: Browser
@@ -44,11 +44,11 @@ const openDashboard = async (initialView: Partial<View>) => {
 it('follows a failure, and the keyboard copies the hint', async () => {
   const { page, show, headline, complaints } = await openDashboard({})
   expect(await headline()).toBe('prod is redundant')
-  expect(await drawnWith(page, 'data-holds')).toEqual(['lb-1'])
+  expect(await listDrawnMachines(page, 'data-holds')).toEqual(['lb-1'])
 
   show({ snapshot: sampleSnapshot({ down: ['lb-1'] }) })
-  await expect.poll(() => drawnWith(page, 'data-holds')).toEqual(['lb-2'])
-  expect(await drawnWith(page, 'data-mark=bad')).toEqual(['lb-1'])
+  await expect.poll(() => listDrawnMachines(page, 'data-holds')).toEqual(['lb-2'])
+  expect(await listDrawnMachines(page, 'data-mark=bad')).toEqual(['lb-1'])
   expect(await page.locator('[data-layer=balancer] .figure').textContent()).toBe('0 more may fail')
 
   await page.keyboard.press('Tab')
@@ -95,7 +95,7 @@ it('shows text from the cluster as text, and requests nothing else', async () =>
   for (const summary of await page.locator('summary').all()) await summary.click()
   await page.locator('.scroll table').waitFor()
   expect(await page.locator('#made, #app img, #app script').count()).toBe(0)
-  expect(await drawnWith(page, 'data-holds')).toEqual([`${text.slice(0, -1)}\uFFFDlb-1`])
+  expect(await listDrawnMachines(page, 'data-holds')).toEqual([`${text.slice(0, -1)}\uFFFDlb-1`])
   expect(await page.locator('h1').textContent()).toContain('<img id="made"')
   expect(await page.content()).not.toContain('\u202E')
   expect(requests.map((url) => url.replace(server.url, '')).sort()).toEqual([
@@ -115,7 +115,7 @@ it('marks data that becomes stale without a new view, and a server that has stop
     snapshot: sampleSnapshot({ ageMs: 598_000 }),
   })
   await expect.poll(headline).toBe('The state of prod is not known')
-  expect(await drawnWith(page, 'data-mark=good')).toEqual([])
+  expect(await listDrawnMachines(page, 'data-mark=good')).toEqual([])
   expect(await page.getByRole('region', { name: 'Checks' }).textContent()).toContain('stale')
 
   show({ snapshot: sampleSnapshot() })
@@ -124,7 +124,7 @@ it('marks data that becomes stale without a new view, and a server that has stop
   await server.close()
   await expect.poll(() => page.getByRole('status').textContent()).toContain('Disconnected')
   expect(await headline()).toBe('The state of prod is not known')
-  expect(await drawnWith(page, 'data-mark=good')).toEqual([])
+  expect(await listDrawnMachines(page, 'data-mark=good')).toEqual([])
 })
 
 it.each([2, 95])(

@@ -4,7 +4,14 @@ import { discoverEndpoint } from '../../../src/discover/endpoint.js'
 import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestCa } from '../../client/support/certificates.js'
-import { encryption, ip, kubeconfig, kubeletConf, served, sound } from './surveys.js'
+import {
+  encryption,
+  healthyDiscovery,
+  ip,
+  issueServingCertificate,
+  kubeconfig,
+  kubeletConf,
+} from './discoveries.js'
 
 const getHost = (discovery, name) => discovery.hosts.find((host) => host.name === name)
 
@@ -15,7 +22,11 @@ const writeFile = (discovery, name, path, text) =>
   )
 
 const replaceCertificate = async (discovery, name, ...args) =>
-  getHost(discovery, name).live.certificates.splice(0, 1, ...(await served(...args)))
+  getHost(discovery, name).live.certificates.splice(
+    0,
+    1,
+    ...(await issueServingCertificate(...args)),
+  )
 
 const stopLastProcess = (discovery, name) =>
   getHost(discovery, name).live.stopped.push(getHost(discovery, name).live.processes.pop())
@@ -129,7 +140,7 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
   'an old copy has expired': [
     async (discovery) =>
       getHost(discovery, 'cp-2').live.certificates.push({
-        ...(await served(undefined, -1))[0],
+        ...(await issueServingCertificate(undefined, -1))[0],
         path: '/pki/old.crt',
       }),
   ],
@@ -207,7 +218,7 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
 }
 
 it.each(Object.entries(cases))('%s', async (_, [change, ...expected]) => {
-  const discovery = sound()
+  const discovery = healthyDiscovery()
   await change(discovery)
 
   const { findings, unexamined } = diagnoseDiscovery(discovery)
@@ -229,7 +240,7 @@ it('every live rule has a case', () => {
 })
 
 it('a pinned kubelet gets its line and the endpoint', () => {
-  const discovery = sound()
+  const discovery = healthyDiscovery()
   writeFile(discovery, 'w-1', kubeletConf, pinnedKubeconfig)
 
   const finding = diagnoseDiscovery(discovery).findings.find(

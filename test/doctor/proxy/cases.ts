@@ -4,7 +4,10 @@ import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 const fixture = (path: string) =>
   readFileSync(new URL(`../../fixtures/doctor/${path}`, import.meta.url), 'utf8')
 
-export const sound = { haproxy: fixture('haproxy/haproxy.cfg'), nginx: fixture('nginx/nginx.conf') }
+export const validProxyConfigs = {
+  haproxy: fixture('haproxy/haproxy.cfg'),
+  nginx: fixture('nginx/nginx.conf'),
+}
 
 export const diagnose = (files: Record<string, string>) =>
   diagnoseDiscovery({
@@ -12,10 +15,10 @@ export const diagnose = (files: Record<string, string>) =>
     unexamined: [],
   })
 
-export const findingsOf = (text: string) => diagnose({ 'lb.conf': text }).findings
+export const listProxyFindings = (text: string) => diagnose({ 'lb.conf': text }).findings
 
 /** `rule:line`, with `!` for an error. */
-export const brief = (findings: ReturnType<typeof findingsOf>) =>
+export const summarizeProxyFindings = (findings: ReturnType<typeof listProxyFindings>) =>
   findings
     .map(
       ({ rule, at, severity }) =>
@@ -26,9 +29,9 @@ export const brief = (findings: ReturnType<typeof findingsOf>) =>
 type Edit = [string | RegExp, string]
 
 const buildCase =
-  (program: keyof typeof sound) =>
+  (program: keyof typeof validProxyConfigs) =>
   ([name, expected, ...edits]: [string, string, ...Edit[]]) => {
-    let text = sound[program]
+    let text = validProxyConfigs[program]
     for (const [from, to] of edits) {
       if (text.replace(from, () => '\0') === text) {
         throw new Error(`${name}: the file has no ${from}`)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { splitWords } from '../../../src/doctor/haproxy/tokens.js'
 import { tokenizeNginx } from '../../../src/doctor/nginx/tokens.js'
-import { brief, cases, diagnose, findingsOf } from './cases.js'
+import { cases, diagnose, listProxyFindings, summarizeProxyFindings } from './cases.js'
 
 const settings = { seed: 20_240_613, numRuns: 400 }
 const texts = cases.map(({ text }) => text)
@@ -70,8 +70,8 @@ it('finds the same whatever the indentation, comments and line endings', () => {
       style,
       ({ text, expected }, [indent, tail, lineEnding]) => {
         expect(
-          brief(
-            findingsOf(
+          summarizeProxyFindings(
+            listProxyFindings(
               text.replace(/^ *(.*)\n/gm, (_, line) => `${indent}${line}${tail}${lineEnding}`),
             ),
           ),

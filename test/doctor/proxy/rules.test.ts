@@ -2,12 +2,18 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 import { readApiProxies } from '../../../src/doctor/proxy/api-proxies.js'
-import { brief, cases, diagnose, findingsOf, sound } from './cases.js'
+import {
+  cases,
+  diagnose,
+  listProxyFindings,
+  summarizeProxyFindings,
+  validProxyConfigs,
+} from './cases.js'
 
 it.each(cases)('$program: $name', ({ text, expected }) => {
-  expect(brief(findingsOf(text))).toBe(expected)
+  expect(summarizeProxyFindings(listProxyFindings(text))).toBe(expected)
 
-  for (const { correction } of findingsOf(text)) {
+  for (const { correction } of listProxyFindings(text)) {
     const headings = correction.filter((line) => line.startsWith('# Add after'))
     expect(headings).toEqual([...new Set(headings)])
   }
@@ -22,13 +28,13 @@ it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])
     )
 
     expect(readApiProxies([{ path: name, text }])).toHaveLength(1)
-    expect(findingsOf(text)).toEqual([])
+    expect(listProxyFindings(text)).toEqual([])
   },
 )
 
 it('derives the outage of a slow check from the interval, the count and the timeout', () => {
-  const slow = sound.haproxy.replace('verify none', 'verify none inter 10s fall 2')
-  const getOutageSpan = (text: string) => findingsOf(text)[0]?.outages?.[0]?.span
+  const slow = validProxyConfigs.haproxy.replace('verify none', 'verify none inter 10s fall 2')
+  const getOutageSpan = (text: string) => listProxyFindings(text)[0]?.outages?.[0]?.span
 
   expect(getOutageSpan(slow)).toMatchObject({ lowMs: 30_000, highMs: 40_000 })
   expect(getOutageSpan(slow.replace('mode tcp', 'timeout check 5s'))).toMatchObject({
@@ -38,7 +44,7 @@ it('derives the outage of a slow check from the interval, the count and the time
 })
 
 it('summarises a proxy', () => {
-  expect(readApiProxies([{ path: 'haproxy.cfg', text: sound.haproxy }])).toMatchObject([
+  expect(readApiProxies([{ path: 'haproxy.cfg', text: validProxyConfigs.haproxy }])).toMatchObject([
     {
       backend: 'apiservers',
       listeners: [{ address: '*', port: 8443 }],
@@ -50,11 +56,11 @@ it('summarises a proxy', () => {
 })
 
 it('repeats no token of a check', () => {
-  const text = sound.haproxy.replace(
+  const text = validProxyConfigs.haproxy.replace(
     'GET /readyz',
     '\n  http-check send meth GET uri /healthz hdr Authorization "Bearer hunter2"',
   )
-  const texts = findingsOf(text).map(({ message, correction }) => [message, correction])
+  const texts = listProxyFindings(text).map(({ message, correction }) => [message, correction])
 
   expect(texts).toHaveLength(1)
   expect(JSON.stringify(texts)).not.toContain('hunter2')
@@ -93,12 +99,14 @@ describe('incomplete files', () => {
   it('inspects a template with a loop and variables', () => {
     const loop =
       "{% for h in groups['cp'] %}\n  server {{ h }} {{ hostvars[h]['ip'] }}:6443 check\n{% endfor %}\n"
-    const text = sound.haproxy
+    const text = validProxyConfigs.haproxy
       .replace(servers, loop)
       .replace('connect 1s', 'connect {{ wait | default("1s") }}')
 
-    expect(findingsOf(text)).toEqual([])
-    expect(brief(findingsOf(text.replace('client 1h', 'client 9s')))).toBe('idle-tiny:7!')
+    expect(listProxyFindings(text)).toEqual([])
+    expect(summarizeProxyFindings(listProxyFindings(text.replace('client 1h', 'client 9s')))).toBe(
+      'idle-tiny:7!',
+    )
   })
 
   it.each([
@@ -107,7 +115,7 @@ describe('incomplete files', () => {
     '  ...\n',
   ])('names a backend with %j as not examined', (lines) => {
     const { findings, unexamined } = diagnose({
-      'a.cfg': sound.haproxy.replace('  default-server', `${lines}  default-server`),
+      'a.cfg': validProxyConfigs.haproxy.replace('  default-server', `${lines}  default-server`),
     })
 
     expect(findings).toEqual([])
@@ -118,21 +126,25 @@ describe('incomplete files', () => {
   })
 
   it('inspects the backend of a frontend that a template decides', () => {
-    const text = sound.haproxy
+    const text = validProxyConfigs.haproxy
       .replace('  bind :8443\n', '{% if v6 %}\n  bind :::8443\n{% endif %}\n')
       .replace('server 1h', 'server 9s')
-    expect(brief(findingsOf(text))).toBe('idle-tiny:8!')
+    expect(summarizeProxyFindings(listProxyFindings(text))).toBe('idle-tiny:8!')
   })
 
   it('names a keyword that a later version may have', () => {
-    expect(diagnose({ 'a.cfg': `${sound.haproxy}warp-drive 9\n  engage\n` })).toMatchObject({
+    expect(
+      diagnose({ 'a.cfg': `${validProxyConfigs.haproxy}warp-drive 9\n  engage\n` }),
+    ).toMatchObject({
       findings: [],
       unexamined: [{ what: 'a.cfg:23' }],
     })
   })
 
   it('gives a file in conf.d the defaults and frontends of haproxy.cfg', () => {
-    const [main = '', rest] = sound.haproxy.replace('server 1h', 'server 9s').split(/(?=^backend)/m)
+    const [main = '', rest] = validProxyConfigs.haproxy
+      .replace('server 1h', 'server 9s')
+      .split(/(?=^backend)/m)
     const { findings } = diagnose({ 'h/haproxy.cfg': main, 'h/conf.d/api.cfg': rest ?? '' })
     expect(findings).toMatchObject([
       { rule: 'haproxy/idle-tiny', at: { file: 'h/haproxy.cfg', line: 8 } },
@@ -140,14 +152,14 @@ describe('incomplete files', () => {
     expect(findings[0]?.correction).toContain('# Add after line 1 of h/conf.d/api.cfg:')
   })
 
-  const fragment = sound.nginx
+  const fragment = validProxyConfigs.nginx
     .split('\n')
     .slice(2, 13)
     .join('\n')
     .replace('    proxy_connect_timeout 1s;\n', '')
 
   it('only warns of a setting that the parent of a fragment may have', () => {
-    expect(brief(findingsOf(fragment))).toBe('connect-timeout:6')
+    expect(summarizeProxyFindings(listProxyFindings(fragment))).toBe('connect-timeout:6')
   })
 
   it('follows the includes of nginx', () => {
@@ -169,9 +181,9 @@ describe('incomplete files', () => {
   })
 
   it.each([
-    sound.haproxy + 'backend b\n'.repeat(1000),
-    sound.haproxy + '  log global\n'.repeat(1000),
-    sound.nginx + 'env A;\n'.repeat(1000),
+    validProxyConfigs.haproxy + 'backend b\n'.repeat(1000),
+    validProxyConfigs.haproxy + '  log global\n'.repeat(1000),
+    validProxyConfigs.nginx + 'env A;\n'.repeat(1000),
   ])('refuses a file with too many parts (%#)', (text) =>
     expect(diagnose({ a: text }).unexamined).toMatchObject([
       { reason: expect.stringContaining('more than 1000') },
@@ -182,15 +194,17 @@ describe('incomplete files', () => {
     const lua =
       'http { server { location / { content_by_lua_block { t = {"}"} -- it\'s }\n s = [[ } ]] } } } }\n'
     const loop = '{% for h in hosts %}\n    server {{ h }}:6443;\n{% endfor %}\n'
-    const text = sound.nginx.replace(/( {4}server 192.*\n)+/, loop).replace('1h', '5s') + lua
+    const text =
+      validProxyConfigs.nginx.replace(/( {4}server 192.*\n)+/, loop).replace('1h', '5s') + lua
 
-    expect(brief(findingsOf(text))).toBe('idle-tiny:12!')
+    expect(summarizeProxyFindings(listProxyFindings(text))).toBe('idle-tiny:12!')
   })
 
   it('leaves the prose of a page alone', () =>
     expect(
-      diagnose({ 'README.md': `# Setup\n\nWrite this:\n\n${sound.haproxy.replace('1h', '1s')}` })
-        .findings,
+      diagnose({
+        'README.md': `# Setup\n\nWrite this:\n\n${validProxyConfigs.haproxy.replace('1h', '1s')}`,
+      }).findings,
     ).toEqual([]))
 })
 
@@ -207,12 +221,15 @@ describe('hosts', () => {
       .map(({ rule, host }) => `${host} ${rule}`)
 
   it('finds the server that one balancer lacks', () => {
-    const withFourthServer = sound.haproxy.replace(
+    const withFourthServer = validProxyConfigs.haproxy.replace(
       'listen',
       '  server d 192.0.2.4:6443 check\nlisten',
     )
     expect(
-      listRules({ a: { 'haproxy.cfg': sound.haproxy }, b: { 'haproxy.cfg': withFourthServer } }),
+      listRules({
+        a: { 'haproxy.cfg': validProxyConfigs.haproxy },
+        b: { 'haproxy.cfg': withFourthServer },
+      }),
     ).toEqual(['a haproxy/missing-backend'])
   })
 
@@ -223,7 +240,7 @@ describe('hosts', () => {
     const listRulesWithFlag = (flag: string) =>
       listRules({
         a: {
-          'haproxy.cfg': sound.haproxy.replace('8443', '6443'),
+          'haproxy.cfg': validProxyConfigs.haproxy.replace('8443', '6443'),
           'kube-apiserver.yaml': pod(flag),
         },
       })

@@ -11,7 +11,7 @@ import { example } from './support/examples.js'
 const cluster = example('stacked')
 export let dir = ''
 
-export const makeImage = async (keepFreePercent: number): Promise<string> => {
+export const createDiskImage = async (keepFreePercent: number): Promise<string> => {
   const variables = `image=${dir}/image data_dir=${dir}/data room_mib=8`
   const script = `keep_free_percent=${keepFreePercent}; . ./etcd-disk.sh; ${variables}; make_image`
   const { exit, stderr } = await runProcess(['env', '-C', dir, 'sh', '-c', script], {
@@ -22,7 +22,7 @@ export const makeImage = async (keepFreePercent: number): Promise<string> => {
   return `${exit} ${stderr}`.trim()
 }
 
-export const newDirectoryForEachTest = (): void => {
+export const useFaultDirectory = (): void => {
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-etcd-disk-'))
     const [machine] = etcdMachines(cluster)

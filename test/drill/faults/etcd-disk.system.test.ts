@@ -2,12 +2,12 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { runProcess } from '../../../src/machine/process.js'
-import { dir, makeImage, newDirectoryForEachTest } from './etcd-disk-fixture.js'
+import { createDiskImage, dir, useFaultDirectory } from './etcd-disk-fixture.js'
 
-newDirectoryForEachTest()
+useFaultDirectory()
 
 it('preallocates the whole disk image, with room for the etcd database', async () => {
-  expect(await makeImage(0)).toBe('0')
+  expect(await createDiskImage(0)).toBe('0')
 
   const { size, blocks } = statSync(join(dir, 'image'))
   expect(size).toBeGreaterThanOrEqual(11 * 1024 ** 2)

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { dir, makeImage, newDirectoryForEachTest } from './etcd-disk-fixture.js'
+import { createDiskImage, dir, useFaultDirectory } from './etcd-disk-fixture.js'
 
-newDirectoryForEachTest()
+useFaultDirectory()
 
 it('takes no space that kubelet needs', async () => {
-  expect(await makeImage(100)).toMatch(
+  expect(await createDiskImage(100)).toMatch(
     /^1 the disk has no room for this fault: it needs 1\d MiB, \d+ MiB are free, and 100 % /,
   )
   expect(existsSync(join(dir, 'image'))).toBe(false)

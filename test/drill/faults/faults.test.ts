@@ -13,15 +13,15 @@ import { predictFault } from '../../../src/drill/predict.js'
 import type { Roles } from '../../../src/drill/probes/roles.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { balancers, type Cluster, etcdMachines, workers } from '../../../src/model/cluster.js'
-import { example, examples, serversOf } from './support/examples.js'
+import { example, examples, listApiServerMachines } from './support/examples.js'
 
 const buildRoles = (cluster: Cluster): Roles => ({
   ...(etcdMachines(cluster)[0] ? { etcdLeader: etcdMachines(cluster)[0]?.name ?? '' } : {}),
   ...(balancers(cluster)[0] ? { virtualIpHolder: balancers(cluster)[0]?.name ?? '' } : {}),
-  controllerManager: serversOf(cluster)[0] ?? '',
-  scheduler: serversOf(cluster).at(-1) ?? '',
-  apiServer: serversOf(cluster)[0] ?? '',
-  apiServers: serversOf(cluster),
+  controllerManager: listApiServerMachines(cluster)[0] ?? '',
+  scheduler: listApiServerMachines(cluster).at(-1) ?? '',
+  apiServer: listApiServerMachines(cluster)[0] ?? '',
+  apiServers: listApiServerMachines(cluster),
   dns: workers(cluster).map((worker) => worker.name),
 })
 
@@ -130,7 +130,7 @@ describe('the fault table', () => {
           .map((domain) => domain.name),
       )
 
-      if (serversOf(cluster).length < 3) continue
+      if (listApiServerMachines(cluster).length < 3) continue
 
       expect(
         [...listDrillComponents(cluster)].filter((component) => !lostComponents.has(component)),

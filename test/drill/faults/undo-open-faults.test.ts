@@ -60,8 +60,9 @@ describe('undoing open faults', () => {
       }
 
       if (script !== findFaultLeftoversScript) return undefined
-      if (name === 'cp-1')
+      if (name === 'cp-1') {
         return { stdout: revertedMachines.has(name) ? '' : 'fault d1-3 Data wiped\n' }
+      }
       if (name === 'cp-2') return { stdout: 'fault d1-3 Data wiped\ntimer quorate-undo-d1-3\n' }
 
       return name === 'lb-1'

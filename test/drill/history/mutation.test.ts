@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import type { Verdict } from '../../../src/drill/history/types.js'
 import { mutations } from './mutations.js'
-import { randomOf, simulate } from './simulate.js'
+import { createMulberry32, simulate } from './simulate.js'
 
 const maxSeeds = 120
 /** How many histories each mutation is applied to. Some mutations do not fit every history. */
@@ -33,10 +33,11 @@ describe('every mutation of a valid history is detected', () => {
           refused: 0.06,
         })
 
-        const random = randomOf(seed * 31)
+        const random = createMulberry32(seed * 31)
         const cacheKey = `${seed} ${revisions}`
-        if (!baselineVerdicts.has(cacheKey))
+        if (!baselineVerdicts.has(cacheKey)) {
           baselineVerdicts.set(cacheKey, evaluateHistory(history).verdict)
+        }
         expect(baselineVerdicts.get(cacheKey), `seed ${seed} before the damage`).not.toBe(
           'violated',
         )

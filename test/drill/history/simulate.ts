@@ -20,7 +20,7 @@ export interface Simulation {
 }
 
 /** Small and fast random numbers (mulberry32), always the same for the same seed. */
-export const randomOf = (seed: number): (() => number) => {
+export const createMulberry32 = (seed: number): (() => number) => {
   let a = seed >>> 0
   return () => {
     a = (a + 0x6d2b79f5) >>> 0
@@ -105,7 +105,7 @@ class TaskQueue {
  * retries, stale reads and interrupted watches.
  */
 export const simulate = (config: Simulation): History => {
-  const random = randomOf(config.seed)
+  const random = createMulberry32(config.seed)
   const randomBelow = (n: number): number => Math.floor(random() * n)
   const queue = new TaskQueue()
   const store = new Map<string, Item>()

@@ -12,16 +12,16 @@ import type { Cluster } from '../../../src/model/cluster.js'
 import { ApiServerPool } from '../../../src/observe/api-server-pool.js'
 import { openConnections } from '../../../src/observe/connections.js'
 import '../../compile.js'
-import { goAhead } from './support/ahead.js'
 import { TestApi } from './support/api.js'
 import { FaultyProxy } from './support/faulty-proxy.js'
+import { setRealTimePriority } from './support/priority.js'
 
 const api = new TestApi()
 let endpoint: FaultyProxy
 let access: MeasuredCluster
 
 beforeAll(async () => {
-  await goAhead(true)
+  await setRealTimePriority(true)
   await api.start()
   endpoint = new FaultyProxy(api.port)
   await endpoint.open()
@@ -40,7 +40,7 @@ beforeAll(async () => {
 }, 60_000)
 
 afterAll(async () => {
-  await goAhead(false)
+  await setRealTimePriority(false)
   access.connections.close()
   await endpoint.close()
   api.stop()
@@ -58,7 +58,7 @@ const waitForConnections = async (times: number): Promise<void> => {
 }
 
 it('reports the effect on clients during the work, and cleans up', async () => {
-  const { result, felt, load, incomplete } = await measureDuring(access, async () => {
+  const { result, clientOutages, load, incomplete } = await measureDuring(access, async () => {
     await endpoint.set('reset')
     await waitForConnections(30)
     await endpoint.set('open')
@@ -68,13 +68,13 @@ it('reports the effect on clients during the work, and cleans up', async () => {
   })
 
   expect([result, incomplete]).toEqual(['done', undefined])
-  expect(felt.map((row) => row.probe)).toEqual([
+  expect(clientOutages.map((row) => row.probe)).toEqual([
     'new connection',
     'new connection, one retry',
     'writes',
   ])
 
-  const [connection, retried, writes] = felt
+  const [connection, retried, writes] = clientOutages
   expect(connection?.longestMs).toBeGreaterThan(0)
   expect(connection?.returnedMs).toBeDefined()
   expect(Object.keys(connection?.errors ?? {}).join()).toContain('reset')

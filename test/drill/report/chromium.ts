@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
-import { endChild } from '../../end-child.js'
+import { killChildProcess } from '../../kill-child.js'
 
 /** Path of the browser, or undefined if none is installed. */
-export const chromiumPath = (): string | undefined =>
+export const findChromium = (): string | undefined =>
   ['chromium', 'chromium-browser', 'google-chrome'].find(
     (name) => spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0,
   )
@@ -165,9 +165,9 @@ export class Chromium {
   async stop(): Promise<void> {
     // A clean exit also stops its helper processes, a kill does not.
     const exit = once(this.process, 'exit', { signal: AbortSignal.timeout(5000) }).catch(() =>
-      endChild(this.process),
+      killChildProcess(this.process),
     )
-    await this.call('Browser.close').catch(() => endChild(this.process))
+    await this.call('Browser.close').catch(() => killChildProcess(this.process))
     await exit
 
     // Helper processes of the browser may keep files open for a moment.

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { renderJunitReport } from '../../../src/drill/report/junit.js'
-import { attack, hostile } from './hostile-report.js'
+import { buildHostileReport, injectionPayload } from './hostile-report.js'
 
 describe('JUnit', () => {
   it('is accepted by another parser', ({ skip }) => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-junit-'))
     try {
       const file = join(directory, 'junit.xml')
-      writeFileSync(file, renderJunitReport(hostile(attack)))
+      writeFileSync(file, renderJunitReport(buildHostileReport(injectionPayload)))
 
       const parse = spawnSync('python3', [
         '-c',

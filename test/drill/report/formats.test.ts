@@ -4,12 +4,12 @@ import { renderHtmlReport } from '../../../src/drill/report/html.js'
 import { parseReport, renderJsonReport } from '../../../src/drill/report/json.js'
 import { renderJunitReport } from '../../../src/drill/report/junit.js'
 import { renderMarkdownReport } from '../../../src/drill/report/markdown.js'
-import { attack, few, hostile } from './hostile-report.js'
+import { buildHostileReport, injectionPayload, smallReportFaultIds } from './hostile-report.js'
 import { sampleReport } from './sample.js'
-import { all, readXml } from './xml.js'
+import { findDescendants, readXml } from './xml.js'
 
 const buildSmallReport = (): DrillReport =>
-  sampleReport({ change: (plans) => plans.filter((plan) => few.includes(plan.id)) })
+  sampleReport({ change: (plans) => plans.filter((plan) => smallReportFaultIds.includes(plan.id)) })
 
 /**
  * The visible text of a page, one block per line. So the golden file is readable and independent of
@@ -72,12 +72,12 @@ describe('HTML', () => {
   })
 
   it('escapes names from a cluster', () => {
-    const escapedPage = renderHtmlReport(hostile(attack))
+    const escapedPage = renderHtmlReport(buildHostileReport(injectionPayload))
     expect(escapedPage).not.toMatch(/<script|<img|onerror="/i)
     expect(escapedPage).not.toContain('<!--')
     expect(escapedPage).toContain('&lt;script&gt;')
 
-    const bidiPage = renderHtmlReport(hostile('\u202Egnp.\u0000'))
+    const bidiPage = renderHtmlReport(buildHostileReport('\u202Egnp.\u0000'))
     expect(bidiPage.includes('\u202E') || bidiPage.includes('\u0000')).toBe(false)
   })
 
@@ -111,25 +111,25 @@ describe('JUnit', () => {
   it('is well formed, has correct counts, and contains predicted and measured values', () => {
     const report = sampleReport()
     const root = readXml(renderJunitReport(report))
-    const cases = all(root, 'testcase')
+    const cases = findDescendants(root, 'testcase')
 
     expect(root.name).toBe('testsuites')
     expect(cases).toHaveLength(report.faults.length)
     expect(Number(root.attributes.tests)).toBe(cases.length)
-    expect(Number(root.attributes.failures)).toBe(all(root, 'failure').length)
-    expect(Number(root.attributes.skipped)).toBe(all(root, 'skipped').length)
-    expect(all(root, 'failure').length).toBe(
+    expect(Number(root.attributes.failures)).toBe(findDescendants(root, 'failure').length)
+    expect(Number(root.attributes.skipped)).toBe(findDescendants(root, 'skipped').length)
+    expect(findDescendants(root, 'failure').length).toBe(
       report.faults.filter((fault) => fault.verdict === 'fail').length,
     )
-    for (const suite of all(root, 'testsuite')) {
-      expect(Number(suite.attributes.tests)).toBe(all(suite, 'testcase').length)
+    for (const suite of findDescendants(root, 'testsuite')) {
+      expect(Number(suite.attributes.tests)).toBe(findDescendants(suite, 'testcase').length)
     }
 
     const power = cases.find((candidate) =>
       candidate.attributes.name?.startsWith('machine-power-loss-vip'),
     )
     const properties = Object.fromEntries(
-      all(power ?? root, 'property').map((property) => [
+      findDescendants(power ?? root, 'property').map((property) => [
         property.attributes.name,
         property.attributes.value,
       ]),
@@ -144,17 +144,17 @@ describe('JUnit', () => {
   })
 
   it('stays well formed with hostile names and characters that XML forbids', () => {
-    for (const payload of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
-      expect(all(readXml(renderJunitReport(hostile(payload))), 'testcase').length).toBeGreaterThan(
-        0,
-      )
+    for (const payload of [injectionPayload, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
+      expect(
+        findDescendants(readXml(renderJunitReport(buildHostileReport(payload))), 'testcase').length,
+      ).toBeGreaterThan(0)
     }
   })
 })
 
 describe('Markdown', () => {
   it('keeps all columns of every table row, for any names', () => {
-    const lines = renderMarkdownReport(hostile('a|b\n| c ` <b> [x](y) ')).split('\n')
+    const lines = renderMarkdownReport(buildHostileReport('a|b\n| c ` <b> [x](y) ')).split('\n')
     let columns = 0
     for (const line of lines) {
       const cells = line.replace(/\\./g, '').split('|').length

@@ -1,7 +1,7 @@
 import type { DrillReport } from '../../../src/drill/report/drill-report.js'
 import { sampleReport } from './sample.js'
 
-export const few = [
+export const smallReportFaultIds = [
   'no-fault',
   'quorum-lost',
   'machine-power-loss-vip',
@@ -9,10 +9,10 @@ export const few = [
   'network-mtu',
 ]
 
-const hostileFaultIds = [...few, 'machine-power-loss-etcd']
+const hostileFaultIds = [...smallReportFaultIds, 'machine-power-loss-etcd']
 
 /** Builds a report in which every text that comes from another machine starts with `payload`. */
-export const hostile = (payload: string): DrillReport => {
+export const buildHostileReport = (payload: string): DrillReport => {
   const poison = (value: unknown, key?: string): unknown => {
     if (typeof value === 'string') {
       return key !== undefined &&
@@ -62,5 +62,5 @@ export const hostile = (payload: string): DrillReport => {
   ) as DrillReport
 }
 
-export const attack =
+export const injectionPayload =
   '</title></style><script>window.pwned=1</script><img src=x onerror="window.pwned=1">\'"&<!--]]>'

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { renderHtmlReport } from '../../../src/drill/report/html.js'
-import { Chromium, chromiumPath } from './chromium.js'
+import { Chromium, findChromium } from './chromium.js'
 import { sampleReport } from './sample.js'
 
-const path = chromiumPath()
+const path = findChromium()
 
 if (path === undefined) {
   console.warn(

@@ -45,12 +45,12 @@ export const cluster: ClusterSummary = {
   machines: demo.machines,
 }
 
-export interface Felt {
+export interface ClientImpact {
   /** Periods with failures after the start of the fault: [from, to, share of failed requests]. */
   windows: [number, number, number][]
 }
 
-export interface Plan {
+export interface SampleFault {
   id: string
   title: string
   category: FaultCategory
@@ -60,7 +60,7 @@ export interface Plan {
   domains?: Domain[]
   predictedMs: number | null
   formula: string
-  impact: Record<string, Felt>
+  impact: Record<string, ClientImpact>
   /** How long the fault is active. */
   inForceMs: number
   vip?: { gapMs: number; splitMs: number }
@@ -85,9 +85,9 @@ export const probes = [
 export const machine = (name: string): Domain => ({ kind: 'machine', name })
 export const zone = (name: string): Domain => ({ kind: 'zone', name })
 const component = (name: string): Domain => ({ kind: 'component', name })
-const noImpact: Record<string, Felt> = {}
+const noImpact: Record<string, ClientImpact> = {}
 
-const failApiClients = (...windows: [number, number, number][]): Record<string, Felt> => ({
+const failApiClients = (...windows: [number, number, number][]): Record<string, ClientImpact> => ({
   'new connection': { windows },
   'kept connection': {
     windows: windows.map(([fromMs, toMs, share]) => [fromMs, toMs * 1.3, share]),
@@ -95,7 +95,7 @@ const failApiClients = (...windows: [number, number, number][]): Record<string, 
   writes: { windows: windows.map(([fromMs, toMs, share]) => [fromMs, toMs * 1.15, share]) },
 })
 
-export const plans: Plan[] = [
+export const plans: SampleFault[] = [
   {
     id: 'no-fault',
     title: 'No fault at all',

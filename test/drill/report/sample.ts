@@ -9,21 +9,21 @@ import type {
 } from '../../../src/drill/report/drill-report.js'
 import { evaluateFault, type UnevaluatedFault } from '../../../src/drill/report/verdict.js'
 import type { CheckResult } from '../../../src/model/check.js'
-import { randomOf, simulate } from '../history/simulate.js'
+import { createMulberry32, simulate } from '../history/simulate.js'
 import {
+  type ClientImpact,
   cluster,
-  type Felt,
   machine,
-  type Plan,
   plans,
   probes,
+  type SampleFault,
   timing,
   zone,
 } from './sample-plans.js'
 
 const buildLane = (
   name: string,
-  windows: Felt['windows'],
+  windows: ClientImpact['windows'],
   fromMs: number,
   toMs: number,
   hz: number,
@@ -147,8 +147,8 @@ const evaluateSafety = (seed: number, unsafe: boolean): FaultReport['safety'] =>
   }
 }
 
-const buildFault = (plan: Plan, index: number): FaultReport => {
-  const random = randomOf(1000 + index)
+const buildFault = (plan: SampleFault, index: number): FaultReport => {
+  const random = createMulberry32(1000 + index)
   const fromMs = -5000
   const toMs = plan.inForceMs + (plan.redundancyMs ?? 20_000) + 4000
   const effective = plan.category === 'control' && plan.control === 'must-hold' ? undefined : 0
@@ -309,13 +309,13 @@ export interface SampleOptions {
   unsafe?: boolean
   /** With a comparison to an earlier run in which elections took three times as long. */
   compared?: boolean
-  change?: (plans: Plan[]) => Plan[]
+  change?: (plans: SampleFault[]) => SampleFault[]
 }
 
 const startedAt = '2026-11-21T04:10:00Z'
 
 const buildReport = (
-  selectedPlans: Plan[],
+  selectedPlans: SampleFault[],
   against?: { report: DrillReport; name: string },
 ): DrillReport =>
   assembleReport(
@@ -375,8 +375,9 @@ export const sampleReport = ({
     }
   }
 
-  if (unsafe)
+  if (unsafe) {
     for (const plan of selectedPlans) if (plan.id === 'machine-power-loss-etcd') plan.unsafe = true
+  }
 
   const earlierPlans = plans
     .filter((plan) => plan.id !== 'etcd-data-wiped')

@@ -61,8 +61,9 @@ export const readXml = (input: string): Element => {
     if (!selfClosing) openElements.push(element)
   }
 
-  if (openElements.length !== 1)
+  if (openElements.length !== 1) {
     throw new Error(`<${openElements[openElements.length - 1]?.name}> is not closed`)
+  }
 
   const [top, ...otherRoots] = root.children
   if (!top || otherRoots.length > 0) throw new Error('there must be one root element')
@@ -70,8 +71,8 @@ export const readXml = (input: string): Element => {
   return top
 }
 
-export const all = (element: Element, name: string): Element[] =>
+export const findDescendants = (element: Element, name: string): Element[] =>
   element.children.flatMap((child) => [
     ...(child.name === name ? [child] : []),
-    ...all(child, name),
+    ...findDescendants(child, name),
   ])

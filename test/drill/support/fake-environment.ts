@@ -12,7 +12,7 @@ import type { CheckResult } from '../../../src/model/check.js'
 import { problemError } from '../../../src/model/problem.js'
 
 /** Effects of one fault on the fake cluster. */
-export interface Script {
+export interface FakeFaultEffects {
   /** Requests fail for this long after the injection. Infinity = until the revert. */
   outageMs?: number
   /** False = injected, but the effect is never proven. */
@@ -60,12 +60,12 @@ export class FakeEnvironment implements DrillEnvironment {
   #applicationOutages: { fromMs: number; toMs: number; every: number }[] = []
   #sink: MeasurementSink | undefined
   #outages: { fromMs: number; toMs: number }[] = []
-  #open: { script: Script; brokenMs?: number; revertedMs?: number } | undefined
+  #open: { script: FakeFaultEffects; brokenMs?: number; revertedMs?: number } | undefined
   #set: { prefix: string; timer: NodeJS.Timeout; final: FinalState } | undefined
   #revision = 100
   #end: (reason: string) => void = () => {}
 
-  constructor(readonly scripts: Record<string, Script>) {}
+  constructor(readonly scripts: Record<string, FakeFaultEffects>) {}
 
   suspendedMs(): number {
     return this.totalSuspendedMs
@@ -264,7 +264,7 @@ export class FakeEnvironment implements DrillEnvironment {
 
   async open(spec: FaultSpec): Promise<ActiveFault> {
     const script = this.scripts[spec.id] ?? {}
-    const state: { script: Script; brokenMs?: number; revertedMs?: number } = { script }
+    const state: { script: FakeFaultEffects; brokenMs?: number; revertedMs?: number } = { script }
     this.#open = state
     this.calls.push(`open ${spec.id}`)
 

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, expect, it } from 'vitest'
 import { openLab } from '../../../src/lab/lab.js'
 import { labImage, labState, machinesOnly } from '../support.js'
-import { tracesOf } from '../traces.js'
+import { findLabLeftovers } from '../traces.js'
 
 const { HOW = '', NAME = '', FOUND = '' } = process.env
 const cluster = machinesOnly(NAME, 1, '10.97.12.0/24')
@@ -15,7 +15,7 @@ it('boots a machine and does not remove it', async () => {
   const lab = openLab(cluster, root)
   await lab.prepare()
   await lab.boot('m-1', await labImage())
-  writeFileSync(FOUND, JSON.stringify({ root, traces: tracesOf(cluster.name, root) }))
+  writeFileSync(FOUND, JSON.stringify({ root, traces: findLabLeftovers(cluster.name, root) }))
   if (HOW === 'orphaned') {
     process.kill(JSON.parse(readFileSync(`${root}/janitor.json`, 'utf8')).pid, 'SIGKILL')
   }

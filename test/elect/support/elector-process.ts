@@ -1,13 +1,13 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createGuardLineReader } from '../../../src/elect/guard-message.js'
 import { packageProgram } from '../../../src/package.js'
-import { childrenOf } from './family.js'
+import { listLiveChildPids } from './processes.js'
 
-export type Said = { type: string; [field: string]: unknown }
+export type LoggedElectorEvent = { type: string; [field: string]: unknown }
 
 /** A `quorate elect` process with its parsed output. */
 export class ElectorProcess {
-  readonly events: Said[] = []
+  readonly events: LoggedElectorEvent[] = []
   readonly exit: Promise<number | null>
   readonly process: ChildProcess
   #stderr = ''
@@ -27,7 +27,7 @@ export class ElectorProcess {
 
     const onData = createGuardLineReader((text) => {
       try {
-        this.events.push(JSON.parse(text) as Said)
+        this.events.push(JSON.parse(text) as LoggedElectorEvent)
       } catch {
         this.#stderr += `${text}\n`
       }
@@ -59,8 +59,8 @@ export class ElectorProcess {
 
   /** Its guard and the processes below it: COMMAND and its children. */
   family(): { guards: number[]; workers: number[] } {
-    const guards = childrenOf(this.pid)
-    return { guards, workers: guards.flatMap(childrenOf) }
+    const guards = listLiveChildPids(this.pid)
+    return { guards, workers: guards.flatMap(listLiveChildPids) }
   }
 
   async until(

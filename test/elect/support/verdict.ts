@@ -1,8 +1,8 @@
 import { expect } from 'vitest'
-import type { Fault, Stage } from './stage.js'
+import type { ElectorGroup, Fault } from './elector-group.js'
 
 /** Verifies that there were never two active holders. Returns the measured times as text. */
-export const expectNeverTwo = (group: Stage): string => {
+export const expectSingleHolder = (group: ElectorGroup): string => {
   const { takeovers, resource } = group
   // With fencing tokens: accepted writes are in the order of their tokens, and each token belongs
   // to one process.

@@ -34,7 +34,7 @@ import { demo } from '../../demo.js'
 const network = `127.${1 + randomInt(254)}.${randomInt(255)}`
 const address = (number: number): string => `${network}.${number}`
 
-export const hostOf = (number: number): MachineSpec => ({
+export const loopbackHost = (number: number): MachineSpec => ({
   name: `m${number}`,
   address: address(number),
   roles: ['etcd'],
@@ -118,7 +118,7 @@ export class HostCluster {
 
   /** Sets the machines of the cluster file. */
   async name(...numbers: number[]): Promise<void> {
-    this.cluster = { ...this.cluster, machines: numbers.map(hostOf) }
+    this.cluster = { ...this.cluster, machines: numbers.map(loopbackHost) }
     const tls = await this.authority.identity('tester')
     for (const { name, address: host } of this.cluster.machines) {
       if (!this.clients.has(name)) {
@@ -195,7 +195,9 @@ export class HostCluster {
         machine,
         client: this.client(machine),
       })),
-      fleet: { machine: (name: string) => this.#machine(machinesByName.get(name) ?? hostOf(0)) },
+      fleet: {
+        machine: (name: string) => this.#machine(machinesByName.get(name) ?? loopbackHost(0)),
+      },
       facts: async (name: string) => {
         const { sha256 } = await import('../../../src/base/sha256.js')
         const files = Object.fromEntries(

@@ -21,15 +21,15 @@ interface Member extends EtcdMemberFacts {
   raftIndex: number
 }
 
-export const machineOf = (number: number): MachineSpec => ({
+export const etcdMachine = (number: number): MachineSpec => ({
   name: `m${number}`,
   address: `10.0.0.${number}`,
   roles: ['etcd'],
 })
 
-export const clusterOf = (...numbers: number[]): Cluster => ({
+export const etcdClusterSpec = (...numbers: number[]): Cluster => ({
   ...demo,
-  machines: numbers.map(machineOf),
+  machines: numbers.map(etcdMachine),
 })
 
 /**
@@ -55,7 +55,7 @@ export class MemberModel {
   constructor(...numbers: number[]) {
     for (const number of numbers) {
       this.members.push({
-        ...this.#createMember(machineOf(number)),
+        ...this.#createMember(etcdMachine(number)),
         name: `m${number}`,
         isLearner: false,
         up: true,
@@ -225,8 +225,9 @@ export class MemberModel {
         } as unknown as EtcdStatus
       },
       memberList: async ({ linearizable = true } = {}) => {
-        if (requireRunningMember().isLearner && linearizable)
+        if (requireRunningMember().isLearner && linearizable) {
           this.#refuse(9, 'rpc not supported for learner')
+        }
         if (linearizable && !this.hasQuorum) this.#refuse(14, 'request timed out')
         return listMembers()
       },

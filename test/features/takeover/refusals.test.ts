@@ -4,8 +4,13 @@ import { validateTakeover } from '../../../src/features/takeover/operate/validat
 import { fakeFleet } from '../../../src/machine/fake.js'
 import { runIdentityGuards } from '../../../src/operate/change/guards.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
-import { baselineOf, fails, holds, namesOf } from '../../operate/baseline.js'
-import { changeOf } from '../../operate/state-root.js'
+import {
+  buildBaseline,
+  failingCheck,
+  listProblemNames,
+  passingCheck,
+} from '../../operate/baseline.js'
+import { buildChangeRecord } from '../../operate/state-root.js'
 import { adopted, keep, released } from './clusters.js'
 
 const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
@@ -37,9 +42,9 @@ const listRefusals = async (
   } = {},
 ) => {
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
-  return namesOf(
+  return listProblemNames(
     await validateTakeover({
-      baseline: baselineOf(
+      baseline: buildBaseline(
         { kind: 'apply' },
         { cluster: running, owners: ownersWithout(), ...baselineOverrides },
         running,
@@ -69,15 +74,15 @@ it('takes over a cluster as it was found, also with a node that is not Ready', a
   expect(
     await listRefusals({
       takeover,
-      checks: [holds('endpoint/answers'), fails('nodes/ready', 'w-1')],
+      checks: [passingCheck('endpoint/answers'), failingCheck('nodes/ready', 'w-1')],
     }),
   ).toEqual([])
 })
 
 it('does not begin without all etcd members, but continues', async () => {
-  const checks = [fails('etcd/voting', 'cp-1')]
+  const checks = [failingCheck('etcd/voting', 'cp-1')]
   expect(await listRefusals({ takeover, checks })).toEqual(['cluster-unhealthy'])
-  expect(await listRefusals({ takeover, checks, intended: changeOf(adopted) })).toEqual([])
+  expect(await listRefusals({ takeover, checks, intended: buildChangeRecord(adopted) })).toEqual([])
 })
 
 it('does not lose a manual edit, and does not mistake its own change for one', async () => {
@@ -142,13 +147,13 @@ it('drains only a healthy cluster, but repairs a host that was reinstalled', asy
     ),
   }
 
-  const checks = [fails('etcd/voting', 'cp-1')]
+  const checks = [failingCheck('etcd/voting', 'cp-1')]
   expect(await listRefusals({ cluster, checks })).toEqual(['cluster-unhealthy'])
 
   const owners = ownersWithout('cp-1')
   expect(await listRefusals({ cluster, checks, owners })).toEqual([])
   expect(
-    await listRefusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) }),
+    await listRefusals({ cluster, checks, owners, takeover, intended: buildChangeRecord(adopted) }),
   ).toEqual([])
 })
 
@@ -176,7 +181,7 @@ it('refuses keep for a new machine', async () => {
 
 it('refuses maintenance and drills until the takeover has ended, and leave while components are kept', () => {
   const runGuards = (kind, baselineOverrides = {}, cluster = adopted) =>
-    namesOf(runIdentityGuards(baselineOf({ kind }, { cluster, ...baselineOverrides })))
+    listProblemNames(runIdentityGuards(buildBaseline({ kind }, { cluster, ...baselineOverrides })))
 
   for (const kind of ['maintenance', 'drill']) {
     expect(runGuards(kind, { takeover })).toEqual(['takeover-unfinished'])

@@ -14,12 +14,12 @@ import { listWatchedParts } from '../../../src/operate/watch/checks.js'
 import { summariseDrift } from '../../../src/operate/watch/drift.js'
 import { updateFact, type WatchedPart } from '../../../src/operate/watch/facts.js'
 import {
-  backedUp,
   balancedGuest,
+  clusterWithBackups,
+  clusterWithPacemaker,
   guest,
   healthyLive,
   healthyObserved,
-  voting,
 } from '../../check/support/healthy.js'
 import { demo } from '../../demo.js'
 
@@ -190,7 +190,7 @@ describe('a snapshot', () => {
   })
 
   it('marks a backup that is late and a certificate that expires', () => {
-    const cache = createFilledCache(backedUp)
+    const cache = createFilledCache(clusterWithBackups)
     const dayMs = 86_400_000
     recordObservation(cache, 'backups', {
       backups: [
@@ -261,16 +261,16 @@ describe('the failures that a layer survives', () => {
       ({ balancers }) => Object.assign(balancers[1] ?? {}, { standby: 'stopped' }),
       { balancer: 0 },
     ],
-    ['three balancers that vote', voting, () => {}, { balancer: 1 }],
+    ['three balancers that vote', clusterWithPacemaker, () => {}, { balancer: 1 }],
     [
       'a voter in standby',
-      voting,
+      clusterWithPacemaker,
       ({ balancers }) => Object.assign(balancers[1] ?? {}, { standby: 'in standby' }),
       { balancer: 1 },
     ],
     [
       'a lost voter',
-      voting,
+      clusterWithPacemaker,
       ({ balancers }) => Object.assign(balancers[1] ?? {}, { reachable: false }),
       { balancer: 0 },
     ],

@@ -8,7 +8,7 @@ import type { Snapshot } from '../../../src/model/snapshot.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { type Watcher, watchCluster } from '../../../src/operate/watch/watch.js'
 import { openPki } from '../../../src/pki/pki.js'
-import { changeOf, newStateForEachTest, root } from '../state-root.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../state-root.js'
 
 // The cluster is a lab that does not run, so nothing is sent anywhere.
 const name = 'watched-and-off'
@@ -42,7 +42,7 @@ const apply = async (workers: number): Promise<void> => {
 
   mkdirSync(state.dir, { recursive: true })
   await openPki(state.pki)
-  writeFileSync(state.cluster, JSON.stringify(changeOf(cluster)))
+  writeFileSync(state.cluster, JSON.stringify(buildChangeRecord(cluster)))
 }
 
 const watch = async (): Promise<void> => {

@@ -88,12 +88,16 @@ export const buildTakeoverContribution = async (session: Session): Promise<Contr
  * Call this when all checks have passed. Workers that were left out are taken over by a later
  * change.
  */
-export const endTakeover = async ({ cluster, state, excused }: Session): Promise<void> => {
+export const endTakeover = async ({
+  cluster,
+  state,
+  toleratedFailures,
+}: Session): Promise<void> => {
   const takeover = await readTakeover(state)
   if (!takeover) return
 
   const machines = listAdoptedMachines(cluster, takeover).filter(({ name }) =>
-    excused?.workers.includes(name),
+    toleratedFailures?.workers.includes(name),
   )
   await saveTakeover(state, { ...takeover, machines, objects: [], ended: true })
 }

@@ -53,10 +53,10 @@ export const refuseUnhealthyCluster = (baseline: Baseline): Problem[] => {
  * first, and the next machine waits until they have recovered.
  */
 export const refuseLostFunctions = (baseline: Baseline): Problem[] => {
-  const { stops = [], force } = baseline.intent
+  const { stoppedMachines = [], force } = baseline.intent
   if (force) return []
 
-  const machines = stops.filter((name) => !baseline.absent.includes(name))
+  const machines = stoppedMachines.filter((name) => !baseline.absent.includes(name))
   return machines.flatMap((machine) => {
     const losses = findFunctionsLostWithout(baseline, machine, machines)
     const withoutRedundancy = losses.filter(({ down }) => down.length === 0).map(({ name }) => name)

@@ -83,7 +83,7 @@ const buildUpdateProposal = (
   }
 
   return {
-    intent: { kind: 'maintenance', repairs: true },
+    intent: { kind: 'maintenance', canRepair: true },
     find,
     validate: async (context) => {
       const { machines, continues } = await find(context)

@@ -102,7 +102,7 @@ const createRegistrationStep = (names: readonly string[]): StepWork => ({
  * that CSI volumes need.
  */
 export const reregisterDeletedNodes = async (
-  { cluster, state, excused }: Session,
+  { cluster, state, toleratedFailures }: Session,
   { absent = [], restore }: BuildOptions,
 ): Promise<Contribution> => {
   const applied = await readApplied(state)
@@ -115,7 +115,7 @@ export const reregisterDeletedNodes = async (
       restore ? appliedNode.name === machine.name : isSameMachine(appliedNode, machine),
     )
 
-  const skippedMachines = [...absent, ...(excused?.workers ?? [])]
+  const skippedMachines = [...absent, ...(toleratedFailures?.workers ?? [])]
   const names = nodes(withoutMachines(cluster, skippedMachines))
     .filter(isExistingNode)
     .map(({ name }) => name)

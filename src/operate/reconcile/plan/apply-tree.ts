@@ -96,7 +96,7 @@ export const buildApplyTree = async (
   ])
 
   const leftOut = session.cluster.machines.filter(
-    ({ name }) => absent.includes(name) || session.excused?.workers.includes(name),
+    ({ name }) => absent.includes(name) || session.toleratedFailures?.workers.includes(name),
   )
   return { ...tree, leftOut, isDowngrade: await isDowngrade(session, restore) }
 }

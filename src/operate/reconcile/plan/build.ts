@@ -145,7 +145,7 @@ export const buildCluster = async (
 
   // Certificates are created while the machines boot, because the CPU is idle then.
   if (!settled) {
-    const { machines } = withoutMachines(session.cluster, session.excused?.workers ?? [])
+    const { machines } = withoutMachines(session.cluster, session.toleratedFailures?.workers ?? [])
     for (const { name } of machines) session.ctx.desired(name).catch(fallBackTo(undefined))
   }
 

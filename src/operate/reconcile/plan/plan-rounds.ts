@@ -106,7 +106,7 @@ const planRound = async (
     ...(await getBundleMetadata(cluster)),
     unreachable: unreachableMachines.map(({ name }) => name),
     dataLost: round.dataLost,
-    beginsAgain: round.beginsAgain,
+    replacesData: round.replacesData,
     renewsInMemory: true,
   }
 

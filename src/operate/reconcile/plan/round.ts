@@ -19,7 +19,7 @@ export interface BuildOptions {
   /** The phases that a restore adds, and their work. */
   restore?: StepTree | undefined
   /** The cluster is bootstrapped again with other data, as if it had never served. */
-  beginsAgain?: boolean | undefined
+  replacesData?: boolean | undefined
   /** The final cluster, if this round applies an intermediate one. */
   goal?: Cluster | undefined
   /** Default: `built-in`. */

@@ -164,7 +164,7 @@ export const buildClusterFileRounds = async (
   previous: PreviousCluster | undefined,
   scope: ApplyScope,
 ): Promise<[Round, ...Round[]]> => {
-  const { dataLost, absent, restore, beginsAgain, addons, onAccepted } = scope
+  const { dataLost, absent, restore, replacesData, addons, onAccepted } = scope
   const parts = scope.repair
     ? [{ cluster: target.cluster, aim: '' }]
     : await splitChange(target, previous)
@@ -178,7 +178,7 @@ export const buildClusterFileRounds = async (
   const rounds = parts.map((part, i): Round => {
     const isLast = i === parts.length - 1
     const roundOptions = isLast
-      ? { dataLost, absent, restore, beginsAgain }
+      ? { dataLost, absent, restore, replacesData }
       : { goal: target.cluster }
     const aim = [i === 0 ? scope.aim : '', part.aim].filter(Boolean).join(', ')
     return { ...part, ...roundOptions, aim, addons, measure, onAccepted }

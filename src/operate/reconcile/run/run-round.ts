@@ -56,7 +56,7 @@ export interface ApplyResult {
  * computer without a bundle. An unreachable host gets its binaries later.
  */
 const prepareBundles = async (
-  { cluster, ctx, excused }: Session,
+  { cluster, ctx, toleratedFailures }: Session,
   bundles: Bundles,
 ): Promise<void> => {
   const prepareIfNeeded = async ({ name }: MachineSpec): Promise<boolean> => {
@@ -68,7 +68,7 @@ const prepareBundles = async (
   }
 
   if (cluster.hosted) await bundles.main()
-  const { machines } = withoutMachines(cluster, excused?.workers ?? [])
+  const { machines } = withoutMachines(cluster, toleratedFailures?.workers ?? [])
   const wasNeeded = await Promise.all(machines.map(prepareIfNeeded))
 
   // The cached facts are stale by the time a bundle is ready.
@@ -147,22 +147,22 @@ const prepareProvider = async (
 
 const openRoundSession = async (
   { target, options, baseline, bundles, progress: { emit } }: RoundRun,
-  { beginsAgain, dataLost }: BuildOptions,
+  { replacesData, dataLost }: BuildOptions,
 ): Promise<Session> => {
   const { cluster, provider, fleet } = target
-  const { signal, overwrite, acceptLoss, excused } = options
+  const { signal, overwrite, acceptLoss, toleratedFailures } = options
 
   return openSession(target, {
     emit,
     signal,
     ...(await getBundleMetadata(cluster)),
     readOnly: false,
-    beginsAgain,
+    replacesData,
     dataLost,
     ...(provider.provisioner ? {} : { uninspected: new Set(baseline.connectionErrors.keys()) }),
     overwrite,
     acceptLoss,
-    excused,
+    toleratedFailures,
     upload: async (machine) => {
       const bundle = await bundles.for(fleet.machine(machine))
       return createBundleUploader(cluster, fleet, bundle, emit, signal)(machine)

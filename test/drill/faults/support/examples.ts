@@ -40,7 +40,7 @@ export const examples: ReadonlyMap<string, Cluster> = new Map(
 )
 
 /** Machines that run the API servers of a healthy cluster. */
-export const serversOf = (cluster: Cluster): string[] =>
+export const listApiServerMachines = (cluster: Cluster): string[] =>
   (cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster)).map(
     (machine) => machine.name,
   )

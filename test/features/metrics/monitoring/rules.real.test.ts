@@ -12,7 +12,7 @@ import {
 } from '../../../../src/features/metrics/monitoring/rules.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import { demo } from '../../../demo.js'
-import { type Broken, type Shape, seriesOf } from './scenario.js'
+import { buildInputSeries, type FailuresAtMinute, type ScrapedTargets } from './scenario.js'
 
 const runbookUrl = 'https://docs.example/codes.md'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-rules-'))
@@ -70,9 +70,9 @@ const countByAlertName = (names: readonly string[]): Record<string, number> =>
     ]),
   )
 
-const allTargets: Shape = { machines: true, haproxy: true, exporter: true }
-const nginx: Shape = { machines: true, haproxy: false, exporter: false }
-const observed: Shape = { machines: false, haproxy: false, exporter: true }
+const allTargets: ScrapedTargets = { machines: true, haproxy: true, exporter: true }
+const nginx: ScrapedTargets = { machines: true, haproxy: false, exporter: false }
+const observed: ScrapedTargets = { machines: false, haproxy: false, exporter: true }
 
 describe('promtool', () => {
   it('accepts the configuration, with its rules and credentials', () =>
@@ -100,7 +100,7 @@ const causes: [
   broken: string[],
   alerts: string[],
   survived?: number[] | undefined,
-  shape?: Shape,
+  shape?: ScrapedTargets,
 ][] = [
   [[], [], [1, 2, 1]],
   [['lb-2'], ['MachineDown'], [1, 2, 0]],
@@ -166,7 +166,7 @@ describe('with the real durations', () => {
 
   // A healthy cluster in the same Prometheus must hide nothing.
   it.each(cases)('%s, until the repair', (_, { broken, names, survived, shape }) => {
-    const brokenAt: Broken = (minute) => (minute >= 2 && minute < 36 ? broken : [])
+    const brokenAt: FailuresAtMinute = (minute) => (minute >= 2 && minute < 36 ? broken : [])
     const layers = ['etcd', 'api-server', 'balancer'].map((layer, i) => [
       `{layer="${layer}"}`,
       survived?.[i],
@@ -174,8 +174,8 @@ describe('with the real durations', () => {
 
     expectRuleTestToPass({
       input_series: [
-        ...seriesOf('prod', brokenAt, shape, 37),
-        ...seriesOf('other', () => [], allTargets, 37),
+        ...buildInputSeries('prod', brokenAt, shape, 37),
+        ...buildInputSeries('other', () => [], allTargets, 37),
       ],
       promql_expr_test: [
         queryTest(35, firedAlertsQuery(1), countByAlertName(names)),
@@ -203,7 +203,7 @@ describe('with the real durations', () => {
 
   it('drift is reported after six hours', () =>
     expectRuleTestToPass({
-      input_series: seriesOf('prod', () => ['drift', 'versions'], observed, 361),
+      input_series: buildInputSeries('prod', () => ['drift', 'versions'], observed, 361),
       promql_expr_test: [
         queryTest(359, firedAlertsQuery(360), {}),
         queryTest(361, firedAlertsQuery(360), countByAlertName(['Drift'])),
@@ -215,14 +215,14 @@ describe('with the real durations', () => {
     (shape) => {
       const order = ['cp-1', 'cp-2', 'cp-3', 'lb-2', 'lb-1', 'w-1']
 
-      const rolling: Broken = (minute) => [
+      const rolling: FailuresAtMinute = (minute) => [
         'versions',
         'drift',
         order[Math.floor(minute / 18)] ?? '',
       ]
 
       expectRuleTestToPass({
-        input_series: seriesOf('prod', rolling, shape, 110),
+        input_series: buildInputSeries('prod', rolling, shape, 110),
         promql_expr_test: [queryTest(110, firedAlertsQuery(111), {})],
       })
     },
@@ -239,8 +239,8 @@ describe('with the real durations', () => {
   ) =>
     expectRuleTestToPass({
       input_series: [
-        ...seriesOf('prod', () => [broken], allTargets, 21),
-        ...seriesOf('other', (minute) => (minute > 19 ? [broken] : []), allTargets, 21),
+        ...buildInputSeries('prod', () => [broken], allTargets, 21),
+        ...buildInputSeries('other', (minute) => (minute > 19 ? [broken] : []), allTargets, 21),
       ],
       alert_rule_test: [
         {

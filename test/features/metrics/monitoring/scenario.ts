@@ -7,9 +7,9 @@ type TimeSeries = (minute: number) => number | undefined
  * What is broken at a minute: `cp-1` is a whole machine, `cp-1 etcd` a part of it, `backup`
  * a cluster-wide function.
  */
-export type Broken = (minute: number) => readonly string[]
+export type FailuresAtMinute = (minute: number) => readonly string[]
 
-export interface Shape {
+export interface ScrapedTargets {
   haproxy: boolean
   machines: boolean
   exporter: boolean
@@ -46,10 +46,10 @@ const modelState = (broken: readonly string[]) => {
 type State = ReturnType<typeof modelState>
 type Value = (state: State, minute: number) => number | boolean | undefined
 
-export const seriesOf = (
+export const buildInputSeries = (
   cluster: string,
-  broken: Broken,
-  shape: Shape,
+  broken: FailuresAtMinute,
+  shape: ScrapedTargets,
   minutes: number,
 ): { series: string; values: string }[] => {
   const seriesByName = new Map<string, TimeSeries>()

@@ -9,7 +9,7 @@ import { corefileSettings } from '../../../../src/features/takeover/adopt/corefi
 import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
 import type { Discovery } from '../../../../src/model/discovery.js'
 import { sample } from '../../../doctor/samples.js'
-import { bareHost, kubeadmCluster, running } from './survey.js'
+import { bareHost, discoveredProcess, kubeadmCluster } from './kubeadm-cluster.js'
 
 let root: string
 
@@ -470,7 +470,7 @@ describe('load balancers with keepalived', () => {
 
       host.live.processes.push(
         ...['haproxy', 'keepalived'].map((component) =>
-          running(component, [], {
+          discoveredProcess(component, [], {
             unit: `${component}.service`,
             executable: `/usr/sbin/${component}`,
             configs: [host.files[component === 'haproxy' ? 0 : 1].path],
@@ -549,7 +549,7 @@ describe('a cluster with Pacemaker', () => {
     discovery.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
     for (const { files, live } of discovery.hosts.slice(0, 3)) {
       files.push(sample('pacemaker/cib.xml', '192.0.2.10', '10.99.0.10', ...edits))
-      live.processes.push(running('pacemaker'))
+      live.processes.push(discoveredProcess('pacemaker'))
     }
 
     return discovery
@@ -638,7 +638,7 @@ describe('what a cluster file cannot express', () => {
     const controlPlane = cluster.host('cp-1')
     controlPlane.files = controlPlane.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
     controlPlane.live.processes.unshift(
-      running('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }),
+      discoveredProcess('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }),
     )
     controlPlane.live.digests['/etc/kubernetes/pki/etcd/peer.crt'] = 'digest'
 
@@ -661,10 +661,10 @@ describe('what a cluster file cannot express', () => {
   })
 
   it.each([
-    ['k3s', running('k3s')],
-    ['RKE2', running('kubelet', [], { executable: '/var/lib/rancher/rke2/bin/kubelet' })],
-    ['Kubespray', running('kubelet', ['--config=/etc/kubernetes/kubelet-config.yaml'])],
-    ['binaries', running('kube-apiserver', [], { unit: 'kube-apiserver.service' })],
+    ['k3s', discoveredProcess('k3s')],
+    ['RKE2', discoveredProcess('kubelet', [], { executable: '/var/lib/rancher/rke2/bin/kubelet' })],
+    ['Kubespray', discoveredProcess('kubelet', ['--config=/etc/kubernetes/kubelet-config.yaml'])],
+    ['binaries', discoveredProcess('kube-apiserver', [], { unit: 'kube-apiserver.service' })],
   ])('includes a cluster installed with %s, by name', (name, process) => {
     const host = bareHost('one', '10.99.0.21')
     host.live.processes.push(process)

@@ -4,8 +4,8 @@ import { loadCluster } from '../../../../src/config/load.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
 import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
 import { takesOverContainers } from '../../../../src/features/takeover/steps/kept-binaries.js'
-import { validated } from '../../../config/validated.js'
-import { kubeadmCluster } from './survey.js'
+import { runConfigValidate } from '../../../config/run-validate.js'
+import { kubeadmCluster } from './kubeadm-cluster.js'
 
 const adopt = ({
   version = 'v1.33.1',
@@ -96,9 +96,9 @@ it.each([
   ['kubernetesVersion: v1.34.3\netcd: { version: "3.5" }', []],
   ['kubernetesVersion: v1.35.0\netcd: { version: "3.5" }', ['Q1903']],
 ])('a file with %j has the problems %j', async (spec, codes) => {
-  expect((await validated(spec)).codes.filter((code) => code.startsWith('Q19')).sort()).toEqual(
-    codes,
-  )
+  expect(
+    (await runConfigValidate(spec)).codes.filter((code) => code.startsWith('Q19')).sort(),
+  ).toEqual(codes)
 })
 
 it.each([

@@ -1,0 +1,103 @@
+import { expect, it } from 'vitest'
+import { querySetAside } from '../../../src/operate/commands/status.js'
+import { demo } from '../../demo.js'
+import { sampleChecks, sampleObserved } from '../sample.js'
+import { cli } from '../terminal.js'
+
+const buildStatus = (overrides = {}) => ({
+  cluster: demo,
+  observed: sampleObserved(),
+  checks: sampleChecks,
+  ...overrides,
+})
+
+const printStatus = async (overrides) =>
+  (await cli(['status'], { operations: { status: async () => buildStatus(overrides) } })).out
+
+const item = (machine, kind, sizeBytes) => ({
+  machine,
+  kind,
+  sizeBytes,
+  path: '/p',
+  since: '2026-01-02T03:04:05.000Z',
+})
+
+const printWithItems = (...items) => printStatus({ setAside: { items, unknown: [] } })
+
+it('proposes a fence for a node that does not report, unless it is fenced', async () => {
+  const observed = sampleObserved(['w-1'])
+  const node = Object.assign(
+    observed.nodes.find(({ name }) => name === 'w-1'),
+    { reason: 'NodeStatusUnknown' },
+  )
+
+  expect(await printStatus({ observed })).toContain('quorate machine fence w-1')
+
+  node.fenced = true
+  expect(await printStatus({ observed })).not.toContain('machine fence')
+})
+
+it('sums up what is set aside, without the originals of hosts', async () => {
+  const original = item('w-1', 'original', 2 ** 30)
+  expect(
+    await printWithItems(
+      item('cp-1', 'etcd', 2 ** 26),
+      item('cp-1', 'files', 4096),
+      item('cp-2', 'etcd', 2 ** 26),
+      original,
+    ),
+  ).toContain('Set aside on cp-1 and cp-2: 3 items, 128 MiB. To see them: quorate set-aside list\n')
+  expect(await printWithItems(item('cp-1', 'files', 4096))).toContain(
+    'Set aside on cp-1: 1 item, less than 1 MiB.',
+  )
+  expect(await printWithItems(original)).not.toContain('set-aside')
+})
+
+it('queries only machines that respond for what is set aside, and names those that fail', async () => {
+  const queriedMachines = []
+
+  const getMachine = (name) => ({
+    sh: async () => {
+      queriedMachines.push(name)
+      if (name === 'cp-2') throw new Error('the disk hangs')
+
+      return {
+        stdout: name === 'cp-1' ? 'etcd 2048 1767323045 /var/lib/etcd/before-recovery\n' : '',
+      }
+    },
+  })
+
+  const setAside = await querySetAside(
+    getMachine,
+    sampleObserved(['w-1']),
+    new AbortController().signal,
+  )
+
+  expect(queriedMachines).toEqual(
+    demo.machines.map(({ name }) => name).filter((name) => name !== 'w-1'),
+  )
+  expect(setAside.unknown).toEqual([{ machine: 'cp-2', reason: 'the disk hangs' }])
+  expect(await printStatus({ setAside })).toMatch(
+    /Set aside on cp-1: 1 item, 2 MiB\..*\n {2}Could not see what is set aside on cp-2\./,
+  )
+})
+
+it.each([
+  ['status', false],
+  ['status -o json', false],
+  ['status -w', true],
+  ['status -w -o json', true],
+  ['status -o wide', true],
+])('%s leaves out the search for what is set aside: %s', async (line, expected) => {
+  const controller = new AbortController()
+  const receivedOptions = []
+
+  const status = async (_, { withoutSetAside }) => {
+    receivedOptions.push(withoutSetAside)
+    if (line.includes('-w')) controller.abort()
+    return buildStatus()
+  }
+
+  await cli(line.split(' '), { operations: { status }, host: { signal: controller.signal } })
+  expect(receivedOptions).toEqual([expected])
+})
