@@ -1,3 +1,6 @@
+// quorate's public library API. The functions mirror the CLI commands; `file` is the path of a
+// cluster file.
+
 import type { BackupKeys } from './backup/keys.js'
 import { loadClusterFile } from './config/load.js'
 import type { Diagnosis } from './doctor/diagnose.js'

@@ -1,3 +1,5 @@
+// Locates quorate's own files at run time, in a clone or an installed package.
+
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'

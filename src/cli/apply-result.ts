@@ -1,3 +1,6 @@
+// Flags and output handling shared by the commands that apply a cluster file. The exit statuses are
+// explained by `exitStatuses` in command.ts.
+
 import type { Plan } from '../model/plan.js'
 import type { CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'
@@ -42,7 +45,7 @@ export const runApplyCommand = async (
   file: string | undefined,
   input: CommandInput,
   context: Context,
-  work: (operations: Operations, options: ApplyOptions) => Promise<ApplyResult>,
+  runOperation: (operations: Operations, options: ApplyOptions) => Promise<ApplyResult>,
 ): Promise<number> => {
   const [{ withProgress }, operations] = await Promise.all([
     import('./progress/stream.js'),
@@ -52,7 +55,7 @@ export const runApplyCommand = async (
   const source = input.flags.source as ApplyOptions['source']
 
   const result = await withProgress(command, context, output, (run) =>
-    work(operations, {
+    runOperation(operations, {
       ...run,
       signal: context.signal,
       source,
@@ -71,7 +74,8 @@ export const runApplyCommand = async (
 
   if (result.checks.some((check) => check.verdict !== 'True')) return 4
 
-  // Only these two commands promise that every machine matches the file.
+  // `leftOut` lists unreachable workers that were skipped. That fails only `up` and `apply`, which
+  // promise that every machine matches the file.
   return result.leftOut && (command === 'up' || command === 'apply') ? 5 : 0
 }
 

@@ -1,3 +1,5 @@
+// Decides which cluster file a command works on, and declares the arguments that name it.
+
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fitsDefaultCluster } from '../config/lab-memory.js'
@@ -42,6 +44,7 @@ export const resolveClusterFile = (
   const isFile =
     argument !== undefined &&
     statSync(resolve(context.cwd, argument), { throwIfNoEntry: false })?.isFile()
+  // Remember the path, so that commands suggested in error hints name the same file.
   hintContext.file = isFile ? argument : undefined
 
   if (argument) return argument

@@ -15,7 +15,10 @@ export const formatElapsed = (ms: number): string => {
 
 /** Formats a range: 1.1 to 1.6 s, 450 ms to 1.1 s, 48 s to 1 min 2 s. */
 export const formatElapsedRange = (lowMs: number, highMs: number): string => {
-  const [low, high] = [formatElapsed(lowMs), formatElapsed(highMs)]
+  const low = formatElapsed(lowMs)
+  const high = formatElapsed(highMs)
+
+  // Omit the first unit if both ends have the same one.
   const [, number, unit] = /^(\S+) (\S+)$/.exec(low) ?? []
   return `${unit === high.split(' ')[1] ? number : low} to ${high}`
 }

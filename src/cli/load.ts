@@ -1,3 +1,6 @@
+// Lazy loaders for the large modules behind the commands, and the interfaces of those modules.
+// Commands call `context.load`, so that `quorate --help` starts without importing them.
+
 import type { CachePruneResult } from '../bundle/prune.js'
 import type { LoadedFile } from '../config/load-together.js'
 import type { Emit } from '../model/event.js'
@@ -25,8 +28,9 @@ export interface FieldRow {
 
 /** Functions of config/ for the command line. */
 export interface ConfigOperations {
+  /** Renders the cluster file that `quorate init` writes. */
   initText(options: InitOptions): string
-  /** Also finds conflicts between the clusters. */
+  /** Loads several cluster files, and also reports conflicts between their clusters. */
   readTogether(files: readonly string[]): Promise<LoadedFile[]>
   /** The file with all defaults, as YAML. */
   defaults(file: string | undefined): Promise<string>
@@ -41,6 +45,7 @@ export interface BundleRow {
   source: string
   sizeBytes?: number
   digest?: string
+  /** Whether it is in the local cache. */
   present: boolean
 }
 
@@ -54,19 +59,22 @@ export interface VersionRow {
   digest?: string
   /** Whether it is used when a cluster file names no version. */
   default: boolean
+  /** Whether its bundle is in the local cache. */
   present: boolean
 }
 
 export interface BundleBuild {
   /** The Kubernetes version, if not the default. */
   version?: string
+  /** The CPU architecture: amd64, arm64. */
   processor?: string
   /** The directory with the binaries of an unpinned version. */
   folder?: string
-  /** Values of `only` in bundle.yaml. */
+  /** The add-ons requested with --with. They match the values of `only` in bundle.yaml. */
   optional?: readonly string[]
   emit: Emit
   signal: AbortSignal
+  /** `modules` compiles from Go modules, `releases` downloads the official binaries. */
   source: 'modules' | 'releases' | 'auto'
 }
 
@@ -89,7 +97,6 @@ export interface BundleOperations {
   prune(options: { dryRun: boolean }): Promise<CachePruneResult>
 }
 
-/** Imports large modules when a command first needs them. */
 export interface Loaders {
   operations(): Promise<Operations>
   config(): Promise<ConfigOperations>

@@ -2,7 +2,8 @@
 import { runCli } from './run.js'
 import { handleInterrupts } from './signals.js'
 
-const [minMajor, minMinor] = [20, 19]
+const minMajor = 20
+const minMinor = 19
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 
 if (major < minMajor || (major === minMajor && minor < minMinor)) {
@@ -12,8 +13,8 @@ if (major < minMajor || (major === minMajor && minor < minMinor)) {
   process.exit(1)
 }
 
-// `su` keeps the user's PATH, which on Debian is missing root's tools (ip, sysctl, modprobe).
-// `sudo` drops Go's directory.
+// Extend PATH: `su` keeps the user's, which on Debian is missing root's tools (ip, sysctl,
+// modprobe), and `sudo` drops Go's directory.
 process.env.PATH = `${process.env.PATH ?? ''}:/usr/sbin:/sbin:/usr/local/go/bin`
 
 const signals = handleInterrupts(process.stderr, (status) => process.exit(status))

@@ -4,7 +4,7 @@ import type { Context } from './context.js'
 
 type Env = Context['env']
 
-/** A command and its first arguments, or the reason why no browser can start. */
+/** A command and its first arguments, or (`not`) the reason why no browser can start. */
 export type Opener = { program: string; args: string[]; env: Env } | { not: string }
 
 const desktopVariables = [
@@ -21,6 +21,7 @@ const desktopVariables = [
  * user, without root's environment.
  */
 export const selectOpener = (env: Env, uid: number | undefined): Opener => {
+  // $BROWSER is a colon-separated list of commands, in which %s stands for the URL.
   const browserCommand =
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
@@ -35,29 +36,31 @@ export const selectOpener = (env: Env, uid: number | undefined): Opener => {
   }
   if (uid !== 0) return { program, args, env }
 
-  const { SUDO_USER: user, SUDO_UID: id } = env
-  if (!user || !id || id === '0') {
+  // Running as root: switch to the user who called sudo. Without such a user, only an explicit
+  // $BROWSER is started.
+  const { SUDO_USER: sudoUser, SUDO_UID: sudoUid } = env
+  if (!sudoUser || !sudoUid || sudoUid === '0') {
     return browserCommand.length > 0
       ? { program, args, env }
       : { not: 'a browser must not run as root' }
   }
 
   const session = {
-    XDG_RUNTIME_DIR: `/run/user/${id}`,
-    DBUS_SESSION_BUS_ADDRESS: `unix:path=/run/user/${id}/bus`,
+    XDG_RUNTIME_DIR: `/run/user/${sudoUid}`,
+    DBUS_SESSION_BUS_ADDRESS: `unix:path=/run/user/${sudoUid}/bus`,
   }
   const desktopEnv = Object.fromEntries(desktopVariables.map((name) => [name, env[name]]))
 
   return {
     program: 'runuser',
-    args: ['-u', user, '--', program, ...args],
+    args: ['-u', sudoUser, '--', program, ...args],
     env: { ...desktopEnv, ...session },
   }
 }
 
 /** Starts a browser that outlives this process. Calls `onFailure` with the reason if that fails. */
 export const openBrowser = (
-  url: () => string,
+  createUrl: () => string,
   env: Env,
   onFailure: (reason: string) => void,
 ): void => {
@@ -67,7 +70,7 @@ export const openBrowser = (
     return
   }
 
-  spawn(opener.program, [...opener.args, url()], {
+  spawn(opener.program, [...opener.args, createUrl()], {
     env: opener.env,
     cwd: '/',
     stdio: 'ignore',

@@ -1,3 +1,6 @@
+// Splits a command line into command, arguments and raw flags, with a commander parser built from
+// the command table.
+
 import { Command, CommanderError } from 'commander'
 import { findNearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
@@ -35,7 +38,7 @@ const addFlags = (command: Command, flags: readonly FlagSpec[]): void => {
  * Turns off commander's own output and validation. It only splits the arguments; usage.ts validates
  * the values, so that an invalid one gets a code and a hint like every other problem.
  */
-const silence = (command: Command): Command =>
+const disableBuiltIns = (command: Command): Command =>
   command
     .exitOverride()
     .configureOutput({ writeOut: () => {}, writeErr: () => {} })
@@ -53,7 +56,7 @@ const buildParser = (
   const isMentioned = ({ path }: { path: string }): boolean =>
     argv.includes(path.split(' ')[0] ?? path)
 
-  const root = silence(new Command('quorate')).enablePositionalOptions()
+  const root = disableBuiltIns(new Command('quorate')).enablePositionalOptions()
   addFlags(root, commonFlags)
   root.option('-V, --version')
 
@@ -73,7 +76,7 @@ const buildParser = (
 
   const parents = new Map<string, Command>()
   for (const group of groups.filter(isMentioned)) {
-    const parent = silence(root.command(group.path)).enablePositionalOptions()
+    const parent = disableBuiltIns(root.command(group.path)).enablePositionalOptions()
     addFlags(parent, commonFlags)
     parent.action(() =>
       onParsed({ kind: 'help', path: group.path, flags: getExplicitFlags(parent) }),
@@ -93,7 +96,7 @@ const addCommand = (
 ): void => {
   const segments = spec.path.split(' ')
   const parent = segments.length > 1 ? parents.get(segments[0] ?? '') : root
-  const command = silence((parent ?? root).command(segments.at(-1) ?? spec.path))
+  const command = disableBuiltIns((parent ?? root).command(segments.at(-1) ?? spec.path))
 
   addFlags(command, [...(spec.flags ?? []), ...commonFlags])
   if (spec.passThrough) command.passThroughOptions()
@@ -120,6 +123,7 @@ const getExplicitFlags = (command: Command): Record<string, unknown> => {
   return flags
 }
 
+/** Converts commander's error about an unknown flag or a missing value to a quorate problem. */
 const toFlagError = (
   error: CommanderError,
   argv: readonly string[],

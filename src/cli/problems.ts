@@ -1,3 +1,6 @@
+// Renders errors and warnings for the terminal. A problem is an error or warning as data, with a
+// code such as Q4002 that selects its message, its hint (`remedy`) and the exit status.
+
 import { getProblemTexts } from '../model/codes.js'
 import { type Position, type Problem, ProblemError, problem } from '../model/problem.js'
 import { toLocalDiskProblem } from '../run/local-disk.js'
@@ -12,10 +15,10 @@ const renderExcerpt = (
   const text = readLine(position)
   if (text === undefined) return []
 
-  const { shown, caret, length } = formatSourceLine(text, position.column)
-  const number = String(position.line).padStart(6)
+  const { shown: excerpt, caret, length } = formatSourceLine(text, position.column)
+  const lineNumber = String(position.line).padStart(6)
   return [
-    `${palette.dim(`${number} |`)} ${shown}`,
+    `${palette.dim(`${lineNumber} |`)} ${excerpt}`,
     `${palette.dim(`${' '.repeat(6)} |`)} ${' '.repeat(caret)}${palette.red('^'.repeat(length))}`,
   ]
 }
@@ -52,7 +55,7 @@ export const renderProblem = (
   return lines
 }
 
-/** Reports a problem that several machines have once, with all their names. */
+/** Merges identical problems from several machines into one that names them all. */
 const mergeProblems = (problems: readonly Problem[]): Problem[] => {
   const groups = new Map<string, { problem: Problem; machines: string[] }>()
   for (const problem of problems) {
@@ -92,7 +95,7 @@ export const getProblemsExitStatus = (problems: readonly Problem[]): number => {
   return first ? getProblemTexts(first).exit : 0
 }
 
-/** All ProblemErrors in a thrown value, including those of parallel failures, each once. */
+/** Collects all ProblemErrors in a thrown value, including those of parallel failures. */
 export const collectProblemErrors = (thrown: unknown): ProblemError[] => {
   if (thrown instanceof ProblemError) return [thrown]
   if (thrown instanceof AggregateError) return thrown.errors.flatMap(collectProblemErrors)

@@ -1,3 +1,6 @@
+// Runs one CLI invocation: parses the arguments, builds the context, runs the command, and turns
+// errors into messages and an exit status (130 after Ctrl-C).
+
 import { printPlan } from './apply-result.js'
 import type { CommandInput, CommandSpec } from './command.js'
 import { type Context, getTerminalSize, type Sink } from './context.js'
@@ -96,6 +99,7 @@ const runCommand = async (
   try {
     return await spec.run(input, context)
   } catch (thrown) {
+    // With --dry-run, a change throws its plan instead of running it.
     const { DryRun } = await import('../operate/change/dry-run.js')
     if (thrown instanceof DryRun) return printPlan(thrown.plan, input.flags.output, context)
     throw thrown

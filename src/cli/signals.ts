@@ -23,7 +23,8 @@ export const handleInterrupts = (
   hasTerminal = [0, 1, 2].some((stream) => isatty(stream)),
 ): Interrupts => {
   const controller = new AbortController()
-  // Every request listens to it, and a large cluster has many at once.
+  // Lift Node's listener limit: every request listens to this signal, and a large cluster has many
+  // at once.
   setMaxListeners(0, controller.signal)
 
   let childOwnsTerminal = false

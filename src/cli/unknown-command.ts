@@ -32,7 +32,8 @@ const suggestCommand = (argument: string, paths: readonly string[]): string | un
       paths.filter((path) => !neverGuessed.includes(path)),
     )
 
-  return synonyms[argument] ?? (secondMatch ? undefined : match) ?? findSimilar()
+  const uniqueSubcommand = secondMatch ? undefined : match
+  return synonyms[argument] ?? uniqueSubcommand ?? findSimilar()
 }
 
 /**

@@ -1,3 +1,5 @@
+// Validates the flags and arguments from parse.ts against the command's declaration.
+
 import { findNearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
 import type { CommandInput, CommandSpec, FlagSpec } from './command.js'
@@ -64,6 +66,7 @@ const parseFlags = (
     const value = rawFlags[flagKey(flag)] ?? flag.default
     if (value === undefined) continue
 
+    // The choices of an `open` flag are only suggestions.
     if (flag.choices && !flag.open) {
       for (const item of [value].flat()) {
         validateChoice(longFlag(flag), String(item), flag.choices, spec.path)

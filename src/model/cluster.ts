@@ -74,8 +74,8 @@ export interface MachineSpec extends Settings<'machine'> {
 }
 
 /**
- * `text` is the content of the manifest. It is stored, because other operators do not have the
- * file.
+ * The pod network: quorate's own routes, a plugin from the user's manifest, or none. The manifest's
+ * content is stored in `text`, because other operators do not have the file.
  */
 export type NetworkPlugin =
   | { kind: 'routed' }
@@ -118,7 +118,9 @@ export interface BackupSettings {
   /** A path on the control planes, or `s3://BUCKET/DIR`. */
   folder: string
   everyHours: number
+  /** The number of backups to retain. */
   keep: number
+  /** The age public keys for which backups are encrypted. */
   recipients: string[]
   /** Address and credentials for `s3://`, on the operator's computer. */
   credentialsFile?: string
@@ -206,7 +208,10 @@ export const getLocalFileText = (
   return text
 }
 
-/** Location of etcd. The location of the control plane is in `hosted`. */
+/**
+ * Where etcd runs: on the control planes (`stacked`), on separate machines that quorate manages
+ * (`external-etcd`), or in an existing etcd cluster that the user manages (`user-etcd`).
+ */
 export type Topology = 'stacked' | 'external-etcd' | 'user-etcd'
 
 export const listMachinesWithRole = (cluster: Cluster, role: Role): MachineSpec[] =>

@@ -1,3 +1,6 @@
+// Preconditions of health checks and drill faults. An observed cluster is one that quorate did not
+// build and only monitors, possibly without SSH access to every machine.
+
 import type { Cluster } from './cluster.js'
 
 /** What a check or a fault requires of a cluster. */
@@ -20,7 +23,7 @@ export const requiresManagedCluster = (reason: string): Condition => ({
 export const findUnmetReason = (
   conditions: readonly Condition[],
   cluster: Cluster,
-): string | undefined => conditions.find(({ isMet: holds }) => !holds(cluster))?.unmetReason
+): string | undefined => conditions.find(({ isMet }) => !isMet(cluster))?.unmetReason
 
 /** Whether quorate can run commands on this machine. */
 export const hasLogin = ({ observed }: Cluster, machine: string): boolean =>

@@ -84,6 +84,7 @@ export interface DiscoveredCertificate {
   names: string[]
 }
 
+/** Facts that only a running host provides, as opposed to copies of its files. */
 export interface LiveHost {
   /**
    * Its own address in the cluster: that of its node or etcd member, otherwise the one at which it
@@ -95,7 +96,7 @@ export interface LiveHost {
   hostname: string
   /** ID and VERSION_ID of os-release: `debian 12`. */
   os: string
-  /** amd64, arm64. */
+  /** The CPU architecture: amd64, arm64. */
   processor: string
   /** IPv4 addresses with prefix length, by interface. They include a virtual IP that it holds. */
   addresses: Record<string, string[]>
@@ -148,6 +149,7 @@ export interface DiscoveredHost {
    * plain files that flags name.
    */
   files: DiscoveredFile[]
+  /** Absent if only copies of the host's files were read. */
   live?: LiveHost
 }
 
@@ -220,6 +222,7 @@ export interface Discovery {
   /** One entry for each member. `machine` is the name of its host. */
   etcd?: EtcdFacts[]
   unreached?: UnreachedHost[]
+  /** The inputs that could not be inspected, each with the reason. */
   unexamined: { what: string; reason: string }[]
 }
 

@@ -32,8 +32,10 @@ export interface Load {
 export type EventBody =
   | {
       type: 'run.started'
+      /** The command: `up`, `apply`, ... */
       verb: string
       cluster: string
+      /** The provider: local containers (`lab`) or existing hosts. */
       place: 'lab' | 'hosts'
       machines: string[]
       steps?: number
@@ -97,10 +99,16 @@ export type EventBody =
       verdict: 'pass' | 'fail' | 'not-evaluated'
       /** Class of clients that was measured. */
       probe: string
+      /** From the first failed request to the last. */
       spanMs: number
+      /** The longest uninterrupted run of failed requests. */
       longestMs: number
       predictedMs: number | null
+      /**
+       * From reverting the fault until all checks passed. null = they did not, or were not awaited.
+       */
       redundancyMs: number | null
+      /** Whether all acknowledged writes survived. */
       safety: 'valid' | 'violated' | 'unknown'
       reasons: string[]
       applications?: { url: string; verdict: 'pass' | 'fail' | 'not-evaluated'; says: string }[]

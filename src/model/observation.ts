@@ -1,3 +1,7 @@
+// The stored description of an observed cluster: one that quorate did not build, but can check,
+// back up and drill after `quorate adopt --observe`. For the current state of any cluster, see
+// observed.ts.
+
 import type { Timing } from './timing.js'
 
 /**

@@ -1,3 +1,6 @@
+// The current state ("facts") of a cluster's machines and components. src/observe collects it, and
+// the health checks evaluate it.
+
 /** Current state of one machine, collected in one round trip. Absent = unreachable. */
 export interface MachineFacts {
   machine: string
@@ -105,6 +108,7 @@ export interface BackendFacts {
 
 /** A manual constraint in the virtual IP manager, such as a standby or a ban in Pacemaker. */
 export interface Restriction {
+  /** A description of the constraint. */
   what: string
   /** The command that lifts it. */
   undo: string
@@ -223,7 +227,8 @@ export interface Observed {
   nodes: NodeFacts[]
   pods: PodFacts[]
   /**
-   * Parts that could not be observed, with the reason. An empty list in such a part means nothing.
+   * The fields above that could not be observed, with the reason. An empty list in such a field
+   * means unknown, not none.
    */
   unseen?: Record<string, string>
 }

@@ -1,6 +1,12 @@
+// The plan of a change as plain data: its steps, their order and their predicted effects. `quorate
+// plan` prints it, and the guards use it to refuse unsafe changes.
+
 import type { Problem } from './problem.js'
 
-/** Except in `any`, two steps of one lane never run at the same time, to protect the quorum. */
+/**
+ * A mutual exclusion group, to protect the etcd quorum: steps in the same lane run one at a time.
+ * `any` has no such limit.
+ */
 export type Lane = 'any' | 'etcd-membership' | 'etcd-disk'
 export type Risk = 'none' | 'restart' | 'failover' | 'destructive'
 /** What a step briefly interrupts. `entry` is the API endpoint. */
@@ -18,6 +24,7 @@ export interface Difference {
 
 /** A manual edit of a file or an object since quorate last wrote it. */
 export interface Edit {
+  /** The path of a file, or an object as `Kind namespace/name`. */
   of: string
   /**
    * From the last written version to the live one. Empty if only the digest of the last written
@@ -63,6 +70,7 @@ export interface PlannedStep extends Effects {
   stage: string
   title: string
   machine?: string
+  /** The ids of the steps that must finish first. */
   needs: string[]
   lane: Lane
   risk: Risk

@@ -12,8 +12,8 @@ export const getProxyKind = ({ balancer }: Pick<Cluster, 'balancer'>): Proxy =>
   balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
 
 /**
- * Port on loopback that responds while the proxy itself works, independent of the API servers. The
- * virtual IP follows it.
+ * Loopback port of the proxy's own health check, which does not depend on the API servers. A
+ * balancer gives up the virtual IP if this check fails.
  */
 export const proxyAlivePort = 8404
 export const proxyAlivePath = '/ready'

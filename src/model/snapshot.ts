@@ -1,3 +1,6 @@
+// The cluster state that the watcher (src/operate/watch) keeps up to date for the dashboard and the
+// Prometheus exporter. Its parts are refreshed separately, so each carries its own `Freshness`.
+
 import type { Verdict } from './check.js'
 import type { BalancerKind, Role } from './cluster.js'
 
@@ -87,11 +90,13 @@ export interface WatchedVirtualIp extends Freshness {
 
 export type LayerName = 'etcd' | 'api-server' | 'balancer'
 
+/** The redundancy of one tier: the etcd members, API servers or balancers. */
 export interface WatchedLayer extends Freshness {
   layer: LayerName
   total: number
   /** The number of instances that were observed serving. */
   serving: number
+  /** The minimum number of instances with which the tier works. */
   needed: number
   /**
    * How many more may fail, in the worst order. Negative = the layer is lost, or cannot be reached
@@ -102,6 +107,7 @@ export interface WatchedLayer extends Freshness {
 
 export interface WatchedCheck {
   id: string
+  /** What the check asserts: "every etcd member agrees on one leader". */
   claim: string
   verdict: Verdict | 'NotApplicable'
   evidence: string
@@ -120,6 +126,9 @@ export interface WatchedCheck {
 
 /** Something that needs attention at a known time. */
 export interface DueItem {
+  /**
+   * `authority` is a CA certificate. `set-aside` is old data that quorate kept when replacing it.
+   */
   kind: 'certificate' | 'authority' | 'backup' | 'proof' | 'drill' | 'set-aside'
   /** For example "/etc/kubernetes/pki/apiserver.crt on cp-1". */
   what: string

@@ -37,22 +37,26 @@ export interface Timing {
   /** Client and server idle timeout of a proxied connection. */
   idleMs: number
   retries: number
-  /**
-   * `readyCheckMs`: /readyz fails after this time without a response from etcd. The failed checks
-   * that mark a server as down must together take longer than an election; otherwise every election
-   * would remove all servers from the balancers. Each control plane probes its own member every
-   * `lookMs`. If the member does not respond for `silentMs`, a health gate rejects connections to
-   * the API server beside it (render/api-health-gate.ts).
-   */
   etcd: {
     heartbeatMs: number
     electionMs: number
+    /**
+     * The API server's /readyz fails after this time without a response from etcd. The failed
+     * checks that mark a server as down must together take longer than an election; otherwise every
+     * election would remove all servers from the balancers.
+     */
     readyCheckMs: number
+    /** The interval at which each control plane probes its own etcd member. */
     lookMs: number
+    /**
+     * If that member is unresponsive for this long, a health gate rejects connections to the API
+     * server beside it (render/api-health-gate.ts).
+     */
     silentMs: number
   }
-  /** controller-manager and scheduler. */
+  /** Leader election of kube-controller-manager and kube-scheduler. */
   lease: { durationMs: number; renewMs: number; retryMs: number }
+  /** How fast Kubernetes notices a dead node and evicts its pods. */
   node: {
     statusUpdateMs: number
     monitorGraceMs: number

@@ -28,7 +28,7 @@ export const heartbeatMs = 2000
 export interface Activity {
   /** Id of the run. */
   run: string
-  /** `apply`, `upgrade`, `drill`, ... */
+  /** The command: `apply`, `upgrade`, `drill`, ... */
   verb: string
   /** `killed`: its process has exited without a result. */
   state: 'running' | 'done' | 'failed' | 'killed'

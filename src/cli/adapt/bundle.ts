@@ -1,3 +1,6 @@
+// Implements the `quorate bundle` commands on top of the local cache. A bundle is the set of
+// binaries and images that machines need for one Kubernetes version.
+
 import { canRunLocally } from '../../base/architecture.js'
 import { getBundleArchitecture } from '../../bundle/bundle-spec.js'
 import { openCache } from '../../bundle/cache.js'
@@ -16,7 +19,6 @@ import { problem } from '../../model/problem.js'
 import { getStateRoot } from '../../operate/state/state.js'
 import type { BundleOperations } from '../load.js'
 
-/** Implements the `quorate bundle` commands on top of the local cache. */
 const operations: BundleOperations = {
   build: async ({ version: kubernetesVersion = defaults.kubernetesVersion, ...options }) => {
     const startedMs = performance.now()
@@ -65,12 +67,14 @@ const operations: BundleOperations = {
 
   verify: async ({ emit, signal }) => {
     const cache = openCache()
-    const ready = await listReadyBundles(cache.root)
-    if (ready.length === 0) return { checked: 0, problems: [problem('bundle-incomplete')] }
+    const completeBundles = await listReadyBundles(cache.root)
+    if (completeBundles.length === 0)
+      return { checked: 0, problems: [problem('bundle-incomplete')] }
 
+    // Bundles can share cache objects. Merge their lists to verify each object only once.
     const objects: Record<string, string> = Object.assign(
       {},
-      ...ready.map(({ bundle }) => bundle.objects),
+      ...completeBundles.map(({ bundle }) => bundle.objects),
     )
     const problems = await verifyObjects({ at: `${cache.root}/objects`, objects, emit, signal })
     return { checked: Object.keys(objects).length, problems }

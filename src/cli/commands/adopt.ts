@@ -7,7 +7,8 @@ import { outputFlag, printStructured } from '../output/format.js'
 const usageError = (reason: string): Error =>
   problemError('invalid-usage', { command: 'adopt', what: reason, remedy: 'quorate adopt --help' })
 
-const observe = async (input: CommandInput, context: Context): Promise<number> => {
+/** Runs `adopt --observe`: registers a kubeadm cluster locally without changing it. */
+const startObserving = async (input: CommandInput, context: Context): Promise<number> => {
   const [{ withProgress }, { renderObservedCluster }, { formatShellCommand }, operations] =
     await Promise.all([
       import('../progress/stream.js'),
@@ -27,6 +28,7 @@ const observe = async (input: CommandInput, context: Context): Promise<number> =
     operations.observe({ ...request, ...run, signal: context.signal }),
   )
 
+  // The output suggests a doctor command, which needs the same SSH flags.
   const flags = Object.entries({
     '--identity': identity,
     '--known-hosts': knownHosts,
@@ -43,7 +45,8 @@ const observe = async (input: CommandInput, context: Context): Promise<number> =
   return 0
 }
 
-const forget = async (
+/** Runs `adopt --forget`: deletes the local record and credentials of an observed cluster. */
+const stopObserving = async (
   { args: [name = '', extraArgument], flags }: CommandInput,
   context: Context,
 ): Promise<number> => {
@@ -124,8 +127,8 @@ export const adopt = defineCommand({
     if (input.flags.keepBalancers && (input.flags.observe || input.flags.forget)) {
       throw usageError('--keep-balancers is only for a takeover')
     }
-    if (input.flags.forget) return forget(input, context)
-    if (input.flags.observe) return observe(input, context)
+    if (input.flags.forget) return stopObserving(input, context)
+    if (input.flags.observe) return startObserving(input, context)
 
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),

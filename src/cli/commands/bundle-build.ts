@@ -63,8 +63,8 @@ export const bundleBuild = defineCommand({
     const { output, from } = input.flags
     const source = input.flags.source as 'auto' | 'modules' | 'releases'
     const version = parseVersionArgument(input.args[0])
-    const optional = [...new Set(input.flags.with as string[] | undefined)]
-    if (optional.filter((name) => name.startsWith('etcd-')).length > 1) {
+    const addOns = [...new Set(input.flags.with as string[] | undefined)]
+    if (addOns.filter((name) => name.startsWith('etcd-')).length > 1) {
       throw problemError('invalid-usage', {
         command: 'bundle build',
         what: 'a bundle has one etcd',
@@ -77,7 +77,7 @@ export const bundleBuild = defineCommand({
       source,
       ...(version ? { version } : {}),
       ...(input.flags.arch ? { processor: String(input.flags.arch) } : {}),
-      ...(input.flags.with ? { optional } : {}),
+      ...(input.flags.with ? { optional: addOns } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
 

@@ -34,14 +34,13 @@ export const certsList = defineCommand({
     )
     if (await printStructured(certificates, output, context)) return 0
 
+    // The list is sorted by expiry, so a group's first row expires first. Each machine has one
+    // group for CAs and one for leaf certificates.
     const groupKey = (row: (typeof certificates)[number]): string =>
       `${row.machine ?? ''} ${row.isAuthority}`
-    const rows =
-      output === 'wide'
-        ? certificates
-        : certificates.filter(
-            (row, i) => certificates.findIndex((other) => groupKey(other) === groupKey(row)) === i,
-          )
+    const isFirstInGroup = (row: (typeof certificates)[number], index: number): boolean =>
+      certificates.findIndex((other) => groupKey(other) === groupKey(row)) === index
+    const rows = output === 'wide' ? certificates : certificates.filter(isFirstInGroup)
 
     const cells = rows.map((row) => [
       row.machine ?? '(this computer)',

@@ -62,19 +62,23 @@ With the files of several clusters on one network, it also finds addresses, rout
       input.args.length > 0
         ? input.args
         : [requireClusterFile(undefined, context, 'config validate')]
-    const loaded = await (await context.load.config()).readTogether(files)
+    const loadedFiles = await (await context.load.config()).readTogether(files)
     const [{ getProblemsExitStatus, renderProblems }, { survivesLoss }] = await Promise.all([
       import('../problems.js'),
       import('../../config/survives.js'),
     ])
 
-    const results = loaded.map(({ file, cluster, problems }) => {
-      const status = getProblemsExitStatus(problems) || (cluster ? 0 : 2)
+    const results = loadedFiles.map(({ file, cluster, problems }) => {
+      const fileStatus = getProblemsExitStatus(problems) || (cluster ? 0 : 2)
       const survives = cluster
         ? [survivesLoss(cluster, 'machine'), survivesLoss(cluster, 'zone')]
         : []
 
-      return { status, cluster, result: { file, valid: status === 0, problems, survives } }
+      return {
+        status: fileStatus,
+        cluster,
+        result: { file, valid: fileStatus === 0, problems, survives },
+      }
     })
 
     const status = results.find((result) => result.status !== 0)?.status ?? 0
@@ -82,7 +86,7 @@ With the files of several clusters on one network, it also finds addresses, rout
     const data = reports.length > 1 ? reports : reports[0]
     if (await printStructured(data, input.flags.output, context)) return status
 
-    const problems = loaded.flatMap((file) => file.problems)
+    const problems = loadedFiles.flatMap((file) => file.problems)
     if (problems.length > 0) {
       const { createLineReader } = await import('../line-reader.js')
       context.err.write(renderProblems(problems, context.errPalette, createLineReader(context.cwd)))

@@ -98,12 +98,12 @@ Each finding has its consequence and the corrected lines. It is an error if a co
     }
 
     // Inspecting files must start fast, so only a live cluster loads all operations.
-    const loading =
+    const operationsImport =
       input.flags.ssh || input.flags.kubeconfig
         ? context.load.operations()
         : import('../../operate/commands/doctor.js')
     const [operations, { renderDiagnosis, renderPatchNotes }] = await Promise.all([
-      loading,
+      operationsImport,
       import('../draw/diagnosis.js'),
     ])
     const ignore = [input.flags.ignore ?? []].flat().flatMap((value) => String(value).split(','))

@@ -64,17 +64,20 @@ export const electStatus = defineCommand({
 
     const location = parseLockFlags(input.flags)
     const lock = openLock(location, createElectionCandidate(), 5000, context.env)
-    const attempts = location.etcd?.split(',').length ?? 2
+    // After an error, an etcd lock switches to its next endpoint, so allow one attempt per
+    // endpoint. A Kubernetes Lease gets one retry.
+    const maxAttempts = location.etcd?.split(',').length ?? 2
 
     try {
-      for (let attemptsLeft = attempts; ; attemptsLeft--) {
+      for (let attemptsLeft = maxAttempts; ; attemptsLeft--) {
         const { endpoint } = lock
         try {
           const holder = await lock.read({ deadlineMs: 3000 })
           await printHolder(location.name, holder, input.flags.output, context)
           return holder ? 0 : 4
         } catch (cause) {
-          // A member without a leader responds, but returns no result.
+          // An etcd member without a leader responds with an error. Retry that like a connection
+          // failure.
           const isUnavailable =
             cause instanceof TransportError ||
             (cause instanceof EtcdError && cause.outcome === 'unknown')

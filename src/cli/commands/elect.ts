@@ -120,6 +120,7 @@ export const elect = defineCommand({
       'on-lost': getStringFlag('onLost'),
       'on-change': getStringFlag('onChange'),
     }
+    const statusFile = getStringFlag('statusFile')
 
     try {
       const exit = await elect({
@@ -135,9 +136,7 @@ export const elect = defineCommand({
         hooks: Object.fromEntries(
           Object.entries(hooks).filter(([, command]) => command !== undefined),
         ),
-        ...(getStringFlag('statusFile')
-          ? { statusFile: getStringFlag('statusFile') as string }
-          : {}),
+        ...(statusFile ? { statusFile } : {}),
         signal: stop.signal,
         emit: (event) => {
           if (flags.log === 'json') {

@@ -12,6 +12,7 @@ const wrapParagraphs = (text: string, width: number): string[] =>
     .split('\n')
     .flatMap((line) => (line.startsWith(' ') ? line : wrapLines(line, width)))
 
+/** Explains the doctor rule with this id, or lists the rules that match the query. */
 const explainRules = async (query: string, context: Context): Promise<number> => {
   const [{ rules, findRules }, { formatTable }] = await Promise.all([
     import('../../doctor/analyzers.js'),
@@ -46,6 +47,75 @@ const explainRules = async (query: string, context: Context): Promise<number> =>
   return 0
 }
 
+/** Explains the problem with this code or name, or lists all problems without a query. */
+const explainProblems = async (query: string | undefined, context: Context): Promise<number> => {
+  const { codes, fillGenericCommands } = await import('../../model/codes.js')
+  if (!query) {
+    const { formatTable } = await import('../output/table.js')
+    const rows = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
+    context.out.write(
+      formatTable(
+        ['CODE', 'EXIT', 'NAME', 'TITLE'],
+        rows.map(([code, entry]) => [code, String(entry.exit), entry.name, entry.title]),
+      ),
+    )
+
+    return 0
+  }
+
+  // A code from an earlier release leads to the code that replaced it.
+  const { previousCodes } = await import('../../model/codes/releases.js')
+  const successor = previousCodes[query.toUpperCase()]
+  const code =
+    successor ??
+    Object.keys(codes).find(
+      (key) => key === query.toUpperCase() || codes[key]?.name === query.toLowerCase(),
+    )
+
+  const entry = code === undefined ? undefined : codes[code]
+  if (!code || !entry) {
+    const [{ problemError }, { findNearestWord }] = await Promise.all([
+      import('../../model/problem.js'),
+      import('../../base/nearest-word.js'),
+    ])
+    const suggestion = findNearestWord(
+      query,
+      Object.entries(codes).flatMap(([knownCode, { name }]) => [knownCode, name]),
+    )
+
+    throw problemError('unknown-problem-code', {
+      code: query,
+      remedy: suggestion
+        ? `did you mean ${suggestion}? quorate explain lists all`
+        : 'quorate explain lists all codes',
+    })
+  }
+
+  const palette = context.outPalette
+  const highlightPlaceholders = (text: string) =>
+    fillGenericCommands(text).replace(/\{(\w+)\}/g, (_, name: string) => palette.cyan(`<${name}>`))
+
+  context.out.write(
+    [
+      ...(successor ? [`${query.toUpperCase()} is now reported as ${successor}.`, ''] : []),
+      `${palette.bold(code)}  ${palette.bold(entry.title)}`,
+      '',
+      `  ${highlightPlaceholders(entry.message)}`,
+      `  ${palette.dim('next:')} ${highlightPlaceholders(entry.remedy)}`,
+      '',
+      ...wrapParagraphs(
+        fillGenericCommands(entry.explain.trim()),
+        Math.min(getTerminalSize(context.out).columns, 100),
+      ),
+      '',
+      `${palette.dim('Exit status:')} ${entry.exit}`,
+      '',
+    ].join('\n'),
+  )
+
+  return 0
+}
+
 export const explain = defineCommand({
   path: 'explain',
   summary: 'Explain a problem code or a doctor rule: cause, investigation and fix',
@@ -68,71 +138,6 @@ export const explain = defineCommand({
     const [query] = input.args
     if (query === 'rules' || query?.includes('/')) return explainRules(query.toLowerCase(), context)
 
-    const { codes, fillGenericCommands } = await import('../../model/codes.js')
-    if (!query) {
-      const { formatTable } = await import('../output/table.js')
-      const rows = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
-      context.out.write(
-        formatTable(
-          ['CODE', 'EXIT', 'NAME', 'TITLE'],
-          rows.map(([code, entry]) => [code, String(entry.exit), entry.name, entry.title]),
-        ),
-      )
-
-      return 0
-    }
-
-    const { previousCodes } = await import('../../model/codes/releases.js')
-    const successor = previousCodes[query.toUpperCase()]
-    const code =
-      successor ??
-      Object.keys(codes).find(
-        (key) => key === query.toUpperCase() || codes[key]?.name === query.toLowerCase(),
-      )
-
-    const entry = code === undefined ? undefined : codes[code]
-    if (!code || !entry) {
-      const [{ problemError }, { findNearestWord }] = await Promise.all([
-        import('../../model/problem.js'),
-        import('../../base/nearest-word.js'),
-      ])
-      const suggestion = findNearestWord(
-        query,
-        Object.entries(codes).flatMap(([knownCode, { name }]) => [knownCode, name]),
-      )
-
-      throw problemError('unknown-problem-code', {
-        code: query,
-        remedy: suggestion
-          ? `did you mean ${suggestion}? quorate explain lists all`
-          : 'quorate explain lists all codes',
-      })
-    }
-
-    const palette = context.outPalette
-    const highlightPlaceholders = (text: string) =>
-      fillGenericCommands(text).replace(/\{(\w+)\}/g, (_, name: string) =>
-        palette.cyan(`<${name}>`),
-      )
-
-    context.out.write(
-      [
-        ...(successor ? [`${query.toUpperCase()} is now reported as ${successor}.`, ''] : []),
-        `${palette.bold(code)}  ${palette.bold(entry.title)}`,
-        '',
-        `  ${highlightPlaceholders(entry.message)}`,
-        `  ${palette.dim('next:')} ${highlightPlaceholders(entry.remedy)}`,
-        '',
-        ...wrapParagraphs(
-          fillGenericCommands(entry.explain.trim()),
-          Math.min(getTerminalSize(context.out).columns, 100),
-        ),
-        '',
-        `${palette.dim('Exit status:')} ${entry.exit}`,
-        '',
-      ].join('\n'),
-    )
-
-    return 0
+    return explainProblems(query, context)
   },
 })

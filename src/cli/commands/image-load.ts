@@ -52,12 +52,14 @@ export const imageLoad = defineCommand({
 
     const { images, machines } = change
     const loadedNodes = machines.filter((machine) => !machine.problem)
-    const count = `${loadedNodes.length < machines.length ? `${loadedNodes.length} of ` : ''}${plural(machines.length, 'node')}`
-    const already = machines.some((machine) => machine.changed || machine.problem) ? '' : 'already '
+    const nodeCount = `${loadedNodes.length < machines.length ? `${loadedNodes.length} of ` : ''}${plural(machines.length, 'node')}`
+    const alreadyPrefix = machines.some((machine) => machine.changed || machine.problem)
+      ? ''
+      : 'already '
     const state =
       machines.length === 0
         ? 'is stored. The nodes get it when the cluster is built'
-        : `is ${already}on ${count}`
+        : `is ${alreadyPrefix}on ${nodeCount}`
 
     return printImageChange(
       change,

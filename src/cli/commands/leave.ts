@@ -47,7 +47,7 @@ export const leave = defineCommand({
     ])
 
     const { output } = input.flags
-    const gone = parseGoneFlag(input)
+    const goneMachines = parseGoneFlag(input)
     const { cluster, hosts } = await operations.planLeave(file, {
       emit: () => {},
       signal: context.signal,
@@ -57,27 +57,27 @@ export const leave = defineCommand({
       hosts.map((host) => [host.machine, host.address, host.status]),
     )
 
-    const restarts = hosts
+    const containerRestarts = hosts
       .filter((host) => host.restarts > 0)
       .map((host) => `${host.restarts} on ${host.machine}`)
 
     const warning = [
       hostsTable,
       `This deletes the cluster ${cluster.name} with all its data from its members.`,
-      ...(restarts.length > 0
+      ...(containerRestarts.length > 0
         ? [
-            `Docker containers restart, because your containerd cannot take them over: ${restarts.join(', ')}.`,
+            `Docker containers restart, because your containerd cannot take them over: ${containerRestarts.join(', ')}.`,
           ]
         : []),
     ]
 
-    const confirm = await promptForClusterName(warning, input, context)
+    const confirmation = await promptForClusterName(warning, input, context)
     const result = await withProgress('leave', context, output, (run) =>
       operations.leave(file, {
         ...run,
         signal: context.signal,
-        gone,
-        ...(confirm === undefined ? {} : { confirm }),
+        gone: goneMachines,
+        ...(confirmation === undefined ? {} : { confirm: confirmation }),
       }),
     )
 

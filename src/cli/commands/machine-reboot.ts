@@ -44,7 +44,9 @@ export const machineReboot = defineCommand({
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
     const { all, force, output } = input.flags
-    const [machine, fileName] = all ? [undefined, ...input.args] : input.args
+    // With --all there is no machine argument, so the file comes first.
+    const machine = all ? undefined : input.args[0]
+    const fileName = all ? input.args[0] : input.args[1]
     if (!all && machine === undefined) {
       throw problemError('invalid-usage', {
         command: 'machine reboot',

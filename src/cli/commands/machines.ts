@@ -56,6 +56,7 @@ export const machines = defineCommand({
   },
 })
 
+/** `quorate machine list` is an alias of `quorate machines`. */
 export const machineList = defineCommand({
   ...machines,
   path: 'machine list',

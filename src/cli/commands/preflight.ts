@@ -39,7 +39,7 @@ export const preflight = defineCommand({
       operations.preflight(file, { ...run, signal: context.signal, allowUntestedOs }),
     )
 
-    const errors = result.problems.filter((problem) => problem.severity === 'error').length
+    const errorCount = result.problems.filter((problem) => problem.severity === 'error').length
     if (!(await printStructured(result, input.flags.output, context))) {
       const [{ renderHostTable }, { renderProblems }, { plural }] = await Promise.all([
         import('../draw/hosts.js'),
@@ -54,13 +54,13 @@ export const preflight = defineCommand({
         )
       }
 
-      const warnings = result.problems.length - errors
-      const verdict = errors === 0 ? 'The hosts are ready' : plural(errors, 'error')
+      const warningCount = result.problems.length - errorCount
+      const verdict = errorCount === 0 ? 'The hosts are ready' : plural(errorCount, 'error')
       context.out.write(
-        `\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${formatElapsed(result.ms)}).\n`,
+        `\n${verdict}${warningCount > 0 ? `, ${plural(warningCount, 'warning')}` : ''} (${formatElapsed(result.ms)}).\n`,
       )
     }
 
-    return errors === 0 ? 0 : 4
+    return errorCount === 0 ? 0 : 4
   },
 })

@@ -1,3 +1,6 @@
+// When quorate replaces etcd data or a manually edited file, it keeps the old copy on the machine
+// ("sets it aside"). These commands list and delete those copies.
+
 import type { SetAsideList } from '../../operate/commands/set-aside.js'
 import { dryRunFlag } from '../apply-result.js'
 import { promptForClusterName, yesFlag } from '../ask-name.js'
@@ -86,6 +89,7 @@ export const setAsidePrune = defineCommand({
     const list = await loadSetAside(file, context)
 
     let deleted: SetAsideList['items'] = []
+    // Never prune a host's original files: `quorate leave` restores them.
     const items = list.items.filter(({ kind }) => kind !== 'original')
     if (items.length > 0) {
       const confirmation = await promptForClusterName(

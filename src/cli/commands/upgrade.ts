@@ -71,6 +71,7 @@ export const upgrade = defineCommand({
       ...parsePermissionFlags(input),
     }
 
+    // A dry run stops after the plan. Text output also shows the plan before a real upgrade.
     const asText = output === undefined || output === 'text'
     if (dryRun || asText) {
       const upgradePlan = await withProgress('upgrade plan', context, output, (run) =>

@@ -1,3 +1,6 @@
+// Generates the bash completion script: a `case` branch per command, with nested branches for flag
+// values and positional arguments.
+
 import { type CommandCompletion, listFlagNames, listGroups } from './candidates.js'
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`

@@ -16,7 +16,11 @@ export const renderCompletionScript = async (
     completions,
     new Map(groups.map((group) => [group.path, group.summary])),
   )
-  return { bash: renderBashCompletion, zsh: renderZshCompletion, fish: renderFishCompletion }[
-    shell
-  ](completions, topLevel)
+  const renderers = {
+    bash: renderBashCompletion,
+    zsh: renderZshCompletion,
+    fish: renderFishCompletion,
+  }
+
+  return renderers[shell](completions, topLevel)
 }

@@ -1,3 +1,6 @@
+// Names the calling function for the `--debug` trace. The CLI is bundled into one file, so a stack
+// frame is resolved by searching the source above it for the nearest module marker and declaration.
+
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
@@ -6,8 +9,8 @@ const framePattern = /((?:file:\/\/)?\/.*):(\d+):\d+\)?$/
 const modulePattern = /^\/\/ (\S+\.[cm]?js)$/
 const declarationPattern = /^(?:export )?(?:const|var|class|(?:async )?function\*?) (\w+)/
 
-const files = new Map<string, string[]>()
-const frames = new Map<string, string | undefined>()
+const linesByFile = new Map<string, string[]>()
+const callersByFrame = new Map<string, string | undefined>()
 
 const readLines = (file: string): string[] => {
   try {
@@ -25,24 +28,24 @@ const resolveFrame = (frame: string): string | undefined => {
   const [, file, line] = framePattern.exec(frame) ?? []
   if (!file || /[( ]node:/.test(frame)) return undefined
 
-  const lines = files.get(file) ?? readLines(file)
-  files.set(file, lines)
+  const lines = linesByFile.get(file) ?? readLines(file)
+  linesByFile.set(file, lines)
 
-  const above = lines.slice(0, Number(line))
-  const path = findLastMatch(above, modulePattern) ?? file
+  const linesAbove = lines.slice(0, Number(line))
+  const path = findLastMatch(linesAbove, modulePattern) ?? file
   const module = path.replace(/^.*\/(src|dist)\//, '').replace(/\.[jt]s$/, '')
-  return `${module}:${findLastMatch(above, declarationPattern) ?? line}`
+  return `${module}:${findLastMatch(linesAbove, declarationPattern) ?? line}`
 }
 
 /**
  * Returns the first frame of a stack that does not match `skip`, as the module and its top-level
  * function or class: `etcd/join:joinMember`. Line numbers of the bundle would help no reader.
  */
-export const findCaller = (site: Error, skip: RegExp): string | undefined => {
-  for (const frame of site.stack?.split('\n').slice(1) ?? []) {
-    if (!frames.has(frame)) frames.set(frame, resolveFrame(frame))
+export const findCaller = (callSite: Error, skip: RegExp): string | undefined => {
+  for (const frame of callSite.stack?.split('\n').slice(1) ?? []) {
+    if (!callersByFrame.has(frame)) callersByFrame.set(frame, resolveFrame(frame))
 
-    const caller = frames.get(frame)
+    const caller = callersByFrame.get(frame)
     if (caller && !skip.test(caller)) return caller
   }
 

@@ -53,7 +53,7 @@ export const runTraced = async (
   err: Sink,
   run: () => Promise<number>,
 ): Promise<number> => {
-  // `report` collects the trace of the previous command.
+  // `quorate report` archives the previous command's debug.log, so it must not overwrite it.
   const output = openOutput(err, command !== 'report')
   const tracer = createTracer(output.print)
   const environment = `${packageVersion}, Node ${process.version}, ${process.platform}/${process.arch}`

@@ -1,3 +1,6 @@
+// Formats the `--debug` trace: a line when an operation starts and ends, reminders while it runs,
+// and a line for each error that the code deliberately ignores.
+
 import type { Span, SpanOptions, Tracer } from '../../base/trace.js'
 import { classifyError } from './classify-error.js'
 import { findCaller } from './find-caller.js'
@@ -9,22 +12,22 @@ const tracingModules = /^base\/(trace|until):/
 /** Every operation passes through these, so they do not explain why it runs. */
 const transportModules = /^(base\/|cli\/debug\/|client\/|machine\/(ssh|process|slots|trace-child):)/
 
-const formatCaller = (site: Error, skip: RegExp): string => {
-  const caller = findCaller(site, skip)
+const formatCaller = (callSite: Error, skip: RegExp): string => {
+  const caller = findCaller(callSite, skip)
   return caller ? ` [${caller}]` : ''
 }
 
 /** Returns a tracer that passes each event to `print` as one line. */
 export const createTracer = (print: (text: string) => void): Tracer => {
-  let count = 0
+  let spanCount = 0
 
   const start = (name: string, { interactive }: SpanOptions = {}): Span => {
-    const label = `#${++count} ${name.slice(0, maxNameLength).replace(/\p{Cc}/gu, '?')}`
+    const label = `#${++spanCount} ${name.slice(0, maxNameLength).replace(/\p{Cc}/gu, '?')}`
     const startedMs = performance.now()
     const printState = (state: string): void =>
       print(`${label}: ${state} (${Math.round(performance.now() - startedMs)} ms)`)
 
-    // The pauses double, because a watch is meant to run for a long time.
+    // Double the interval after each reminder, so that long-lived watches do not flood the trace.
     let reminder: NodeJS.Timeout | undefined
 
     const remindAfter = (pauseMs: number): void => {
@@ -49,9 +52,9 @@ export const createTracer = (print: (text: string) => void): Tracer => {
     return { end, fail: (error) => end(`failed with ${classifyError(error)}`) }
   }
 
-  const discard = (error: unknown, site: Error, elapsedMs?: number): void => {
+  const discard = (error: unknown, callSite: Error, elapsedMs?: number): void => {
     const duration = elapsedMs === undefined ? '' : ` (${Math.round(elapsedMs)} ms)`
-    print(`discarded ${classifyError(error)}${duration}${formatCaller(site, tracingModules)}`)
+    print(`discarded ${classifyError(error)}${duration}${formatCaller(callSite, tracingModules)}`)
   }
 
   return { start, discard }

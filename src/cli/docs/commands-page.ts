@@ -71,8 +71,8 @@ export const renderCommandsPage = (
     ),
   ]
 
-  for (const { title, commands: words } of sections) {
-    const sectionCommands = words.flatMap((name) =>
+  for (const { title, commands: commandNames } of sections) {
+    const sectionCommands = commandNames.flatMap((name) =>
       commands.filter((command) => command.path.split(' ')[0] === name),
     )
     if (sectionCommands.length > 0) parts.push(`## ${title}`, ...sectionCommands.map(renderCommand))

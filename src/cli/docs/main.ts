@@ -1,3 +1,6 @@
+// Writes the generated reference pages, or with --check only reports the outdated ones.
+// scripts/generate-docs runs it in the root of a clone.
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { renderGeneratedDocs } from './pages.js'
 
@@ -9,7 +12,6 @@ const readIfExists = (file: string): string | undefined => {
   }
 }
 
-// Run by scripts/generate-docs in the root of a clone.
 const onlyCheck = process.argv.includes('--check')
 let staleCount = 0
 

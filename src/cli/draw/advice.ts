@@ -11,14 +11,17 @@ const units = [
 
 /** Formats a duration with two or three digits, because the assumptions are no more precise. */
 const formatRoughly = (ms: number): string => {
-  const [name, size] = units.find(([, unit, minimum]) => ms >= unit * minimum) ?? ['s', 1000]
-  const count = ms / size
+  const [name, unitMs] = units.find(([, lengthMs, minimum]) => ms >= lengthMs * minimum) ?? [
+    's',
+    1000,
+  ]
+  const count = ms / unitMs
   return `${count < 10 ? Math.round(count * 10) / 10 : Math.round(count)} ${name}`
 }
 
 /** Rounded down, so that it never shows 100 %. */
-const formatPercent = (share: number): string =>
-  `${(Math.min(Math.floor(share * 1e6), 999_999) / 1e4).toFixed(4)} %`
+const formatPercent = (fraction: number): string =>
+  `${(Math.min(Math.floor(fraction * 1e6), 999_999) / 1e4).toFixed(4)} %`
 
 const describeOutage = ({ ms, source, fault, at }: KnownOutage, { timing }: Assumptions): string =>
   `${ms === null ? 'until the machine is back' : formatRoughly(ms)} ` +

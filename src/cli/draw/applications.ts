@@ -18,12 +18,9 @@ export const renderApplicationResults = (
     const results = listApplicationResults(application.url, faults)
 
     for (const { fault, result } of results) {
-      if (
-        result.causes.length === 0 &&
-        (result.verdict === 'pass' || fault.control === 'must-hold')
-      ) {
-        continue
-      }
+      // `must-hold` marks a control experiment, in which no request is expected to fail.
+      const isPassOrControl = result.verdict === 'pass' || fault.control === 'must-hold'
+      if (result.causes.length === 0 && isPassOrControl) continue
 
       lines.push(
         `    ${renderVerdictSign(result.verdict, style)} ${fault.id} on ${fault.victim.machines.join(', ')}: ${result.says}`,

@@ -1,8 +1,12 @@
+// Renders health check results for the terminal: a summary line, and the failures grouped by root
+// cause.
+
 import { groupByRootCause } from '../../check/causes.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import { getProblemTexts } from '../../model/codes.js'
 import type { Style } from './topology.js'
 
+/** The first segment of a check id: `etcd` for `etcd/one-leader`. */
 const getArea = (result: CheckResult): string => result.id.split('/')[0] ?? result.id
 
 const renderOverallSign = (failed: number, unknown: number, { palette, glyphs }: Style): string => {
@@ -84,13 +88,15 @@ export const renderFailedChecks = (
   { palette, glyphs }: Style,
 ): string[] => {
   const causes = groupByRootCause(checks)
-  const lines = causes.flatMap(({ result, explains }) => {
+  const lines = causes.flatMap(({ result, explains: consequences }) => {
     const { verdict, problem } = result
     const sign = verdict === 'False' ? palette.red(glyphs.bad) : palette.yellow(glyphs.unknown)
     return [
       `${sign} ${describeFailedCheck(result)}${problem ? palette.dim(`  ${problem.code}`) : ''}`,
       ...(problem ? [`    ${palette.dim('next:')} ${getProblemTexts(problem).remedy}`] : []),
-      ...(explains.length > 0 ? [`    ${palette.dim(describeConsequences(explains))}`] : []),
+      ...(consequences.length > 0
+        ? [`    ${palette.dim(describeConsequences(consequences))}`]
+        : []),
     ]
   })
 

@@ -1,3 +1,6 @@
+// Renders the output of `quorate doctor`: each finding (a misconfiguration, with its effect and
+// fix), the inputs that could not be inspected, and a summary.
+
 import type { Diagnosis } from '../../doctor/diagnose.js'
 import type { Finding } from '../../doctor/finding.js'
 import type { Patch } from '../../doctor/patch/patch.js'
@@ -47,18 +50,20 @@ const renderFinding = (group: readonly Finding[], palette: Palette, columns: num
   const withLabel = (label: string, lines: readonly string[]): string[] =>
     lines.map((line, i) => `  ${palette.dim((i === 0 ? label : '').padEnd(9))}${line}`)
 
+  // The indent and the label take 11 columns.
   const wrapText = (text: string): string[] => wrapLines(text, Math.max(30, columns - 11))
-  const indent = correction.reduce(
+  const commonIndent = correction.reduce(
     (minimum, line) => Math.min(minimum, Math.max(0, line.search(/\S/))),
     80,
   )
 
+  // Wrap the comments in a fix. Configuration lines only lose their common indent.
   const correctionLines = correction.flatMap((line) =>
     /^\s*# /.test(line)
       ? wrapLines(protectCommands(line.trim().slice(2)), Math.max(30, columns - 13)).map(
           (part) => `# ${part.replaceAll('\0', ' ')}`,
         )
-      : palette.green(line.slice(indent)),
+      : palette.green(line.slice(commonIndent)),
   )
 
   return [
@@ -75,6 +80,7 @@ const renderFinding = (group: readonly Finding[], palette: Palette, columns: num
 
 const maxUnexamined = 20
 
+/** Lists the inputs that were inspected only in part (`isPartial`), or else not at all. */
 const renderUnexamined = (
   diagnosis: Diagnosis,
   isPartial: boolean,
@@ -101,21 +107,21 @@ const renderSummary = (
 ): string[] => {
   if (!isLive && examined.length + findings.length + silenced.length === 0) return []
 
-  const errors = findings.filter(({ severity }) => severity === 'error').length
-  const hosts = new Set(examined.flatMap(({ host }) => host ?? [])).size
+  const errorCount = findings.filter(({ severity }) => severity === 'error').length
+  const hostCount = new Set(examined.flatMap(({ host }) => host ?? [])).size
   const components = [...new Set(examined.flatMap((item) => item.programs))].join(', ')
   const verdict =
     findings.length === 0
       ? 'No findings'
-      : `${plural(errors, 'error')}, ${plural(findings.length - errors, 'warning')}`
+      : `${plural(errorCount, 'error')}, ${plural(findings.length - errorCount, 'warning')}`
   const scope =
     examined.length > 0
-      ? ` in ${plural(examined.length, 'file')}${hosts > 1 ? ` of ${hosts} hosts` : ''} (${components})`
+      ? ` in ${plural(examined.length, 'file')}${hostCount > 1 ? ` of ${hostCount} hosts` : ''} (${components})`
       : ''
 
-  const partial = unexamined.filter(({ isPartial }) => isPartial).length
+  const partialCount = unexamined.filter(({ isPartial }) => isPartial).length
   const remarks = [
-    ...(partial > 0 ? [`${partial} more examined only in part`] : []),
+    ...(partialCount > 0 ? [`${partialCount} more examined only in part`] : []),
     ...(silenced.length > 0 ? [`${silenced.length} silenced`] : []),
     ...(unrelated ? [plural(unrelated, 'unrelated file')] : []),
   ]

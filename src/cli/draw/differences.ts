@@ -1,3 +1,6 @@
+// Renders the effects of a plan: diffs of files and Kubernetes objects, manual edits, and what
+// applications would lose. An item's `of` is its file path or `Kind namespace/name`.
+
 import type { Difference, Edit, Loss, PlannedStep } from '../../model/plan.js'
 import type { Style } from './topology.js'
 
@@ -57,12 +60,12 @@ const renderDiff = (lines: readonly string[], { palette }: Style): string[] => {
     return palette.dim(text)
   })
 
-  const rest =
+  const truncationNote =
     lines.length > maxDiffLines
       ? [palette.dim(`${lines.length - maxDiffLines} more lines; -o json shows all`)]
       : []
 
-  return [...diffLines, ...rest].map((line) => `      ${line}`)
+  return [...diffLines, ...truncationNote].map((line) => `      ${line}`)
 }
 
 const renderSection = (title: string, lines: readonly string[], { palette }: Style): string[] =>
@@ -110,7 +113,7 @@ const renderWithoutDiffs = (
   const renderLine = (item: Difference, text: string, machines: readonly string[]) =>
     `  ${renderActionSign(item, style)} ${text}${formatOnMachines(machines)}${note}`
 
-  return [true, false].flatMap((areFiles) => {
+  const renderCategory = (areFiles: boolean): string[] => {
     const matches = actionGroups.filter(({ item }) => item.of.startsWith('/') === areFiles)
     if (!matches[0] || matches.length <= maxItemNames) {
       return matches.map(({ item, machines }) => renderLine(item, item.of, machines))
@@ -124,7 +127,11 @@ const renderWithoutDiffs = (
         machines,
       ),
     ]
-  })
+  }
+
+  const fileLines = renderCategory(true)
+  const objectLines = renderCategory(false)
+  return [...fileLines, ...objectLines]
 }
 
 /** Renders the changed lines of each file and object. */
@@ -137,11 +144,15 @@ export const renderDifferences = (steps: readonly PlannedStep[], style: Style): 
 
   const withDiff = groups.filter(({ item }) => item.lines.length > 0)
   const withoutDiff = groups.filter(({ item }) => item.lines.length === 0)
-  const rest = (['update', 'create', 'delete'] as const).flatMap((action) =>
+  const linesWithoutDiff = (['update', 'create', 'delete'] as const).flatMap((action) =>
     renderWithoutDiffs(withoutDiff, action, style),
   )
 
-  return renderSection('Files and objects', [...renderWithDiffs(withDiff, style), ...rest], style)
+  return renderSection(
+    'Files and objects',
+    [...renderWithDiffs(withDiff, style), ...linesWithoutDiff],
+    style,
+  )
 }
 
 const renderEdit = (

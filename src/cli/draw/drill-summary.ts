@@ -1,3 +1,6 @@
+// Renders the terminal summary of a drill, which injects faults into machines (the victims) while
+// probes measure the outage for each class of clients.
+
 import type { EvaluatedRun } from '../../drill/evaluate-run.js'
 import type { DomainReport, DrillReport, FaultReport } from '../../drill/report/drill-report.js'
 import { formatExplanations } from '../../drill/report/explanation.js'
@@ -19,12 +22,15 @@ export interface DrillSummaryOptions {
   isProblemShown?: boolean
   /** Path of the HTML report. */
   html?: string
+  /** The faults that the drill skipped, each with the reason. */
   leftOut?: readonly { id: string; because: string }[]
 }
 
 interface WorstOutage {
   probe: string
+  /** From the first failed request to the last. */
   spanMs: number
+  /** The longest uninterrupted run of failed requests. */
   longestMs: number
   fault: string
 }
@@ -59,6 +65,7 @@ export const findWorstOutages = (report: DrillReport): WorstOutage[] => {
     if (fault.control !== undefined || fault.apiExpected === 'unreachable') continue
 
     for (const { probe, spanMs, longestMs } of fault.measured) {
+      // Skip failures that were caused by reverting the fault.
       if (probe.endsWith(' (undo)')) continue
 
       // Combines servers and machines of one class: `API server directly: cp-1`.
@@ -73,6 +80,7 @@ export const findWorstOutages = (report: DrillReport): WorstOutage[] => {
   return [...worst.values()]
 }
 
+/** Names the failure domains (machines, zones, components) that have this verdict. */
 const describeDomains = (
   domains: readonly DomainReport[],
   verdict: DomainReport['verdict'],

@@ -1,7 +1,11 @@
+// Reduces the observed state of a cluster to a "mark" per machine: the health level and short notes
+// that `quorate status` shows.
+
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { hasLogin } from '../../model/condition.js'
 import type { Observed } from '../../model/observed.js'
 
+/** `plain` = health is not shown at all. `unknown` = it could not be observed. */
 export type Level = 'plain' | 'good' | 'warn' | 'bad' | 'unknown'
 
 /** The health of a machine or of the API endpoint, as the topology diagram shows it. */
@@ -46,6 +50,8 @@ const evaluateBalancer = (name: string, observed: Observed, report: Report): voi
     else if (downServers.length > 0) report('warn', `sees ${downServers.join(', ')} down`)
   }
 
+  // `vote` is only set if a majority of balancers assigns the virtual IP (Pacemaker). `standby` is
+  // 'ready', or the reason why this balancer cannot take the address over.
   if (balancer?.vote?.quorate === false) {
     report('bad', 'not in the quorum')
   } else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready') {
@@ -58,7 +64,7 @@ const evaluateBalancer = (name: string, observed: Observed, report: Report): voi
 const evaluateEtcdMember = (
   name: string,
   observed: Observed,
-  leader: string | undefined,
+  leaderId: string | undefined,
   report: Report,
 ) => {
   const member = observed.etcd.find(({ machine }) => machine === name)
@@ -69,7 +75,7 @@ const evaluateEtcdMember = (
   if (member.alarms && member.alarms.length > 0) {
     report('bad', `etcd alarm ${member.alarms[0]?.alarm ?? ''}`.trim())
   }
-  if (leader !== undefined && member.memberId === leader) report('good', 'etcd leader')
+  if (leaderId !== undefined && member.memberId === leaderId) report('good', 'etcd leader')
 }
 
 const evaluateApiServer = (name: string, observed: Observed, report: Report): void => {
@@ -92,7 +98,7 @@ const evaluateMachine = (
   cluster: Cluster,
   { name, roles }: MachineSpec,
   observed: Observed,
-  leader: string | undefined,
+  leaderId: string | undefined,
 ): Mark => {
   const mark: Mark = { level: 'good', notes: [] }
   const report: Report = (level, ...notes) => {
@@ -109,7 +115,7 @@ const evaluateMachine = (
   }
 
   if (roles.includes('balancer')) evaluateBalancer(name, observed, report)
-  if (roles.includes('etcd')) evaluateEtcdMember(name, observed, leader, report)
+  if (roles.includes('etcd')) evaluateEtcdMember(name, observed, leaderId, report)
   if (roles.includes('control-plane')) evaluateApiServer(name, observed, report)
   if (roles.includes('control-plane') || roles.includes('worker')) {
     evaluateNode(name, observed, report)
@@ -141,14 +147,14 @@ const findEtcdLeader = (observed: Observed): string | undefined => {
  * `unknown`, never `good`.
  */
 export const buildMarks = (cluster: Cluster, observed: Observed): Marks => {
-  const leader = findEtcdLeader(observed)
+  const leaderId = findEtcdLeader(observed)
   const endpoint = evaluateEndpoint(observed)
 
   return {
     machines: new Map(
       cluster.machines.map((machine) => [
         machine.name,
-        evaluateMachine(cluster, machine, observed, leader),
+        evaluateMachine(cluster, machine, observed, leaderId),
       ]),
     ),
     endpoint,

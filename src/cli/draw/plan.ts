@@ -1,3 +1,7 @@
+// Renders `quorate plan` and `--dry-run`. A plan has one or more rounds (passes through the
+// stages), and a stage is a titled group of steps. A batch is a set of machines that change
+// together.
+
 import { plural } from '../../drill/report/format.js'
 import {
   type Batch,
@@ -145,6 +149,7 @@ const renderStepGroup = (steps: readonly PlannedStep[], { palette, glyphs }: Sty
 
 const renderRound = (plan: Plan, style: Style): string[] => {
   const { palette, glyphs } = style
+  // Hide gates: they only wait for health checks between batches.
   const steps = plan.steps.filter((step) => !step.id.startsWith('gate/'))
   const count = (state: PlannedStep['state']) => steps.filter((step) => step.state === state).length
   const todo = count('todo')

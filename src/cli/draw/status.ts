@@ -34,10 +34,13 @@ const renderFenceHints = ({ cluster, observed }: StatusReport): string[] =>
         `  ${name} does not report. If stateful pods wait for it and it is dead, release them: quorate machine fence ${name}`,
     )
 
-/** A host's original files do not count, because they stay until `leave`. */
+/**
+ * Summarises the old etcd data and files that quorate kept when it replaced them. A host's original
+ * files do not count, because `quorate leave` needs them.
+ */
 const renderSetAside = ({ setAside }: StatusReport): string[] => {
   const items = setAside?.items.filter(({ kind }) => kind !== 'original') ?? []
-  const unknown = setAside?.unknown.map(({ machine }) => machine) ?? []
+  const unreadMachines = setAside?.unknown.map(({ machine }) => machine) ?? []
   const machines = joinWithAnd([...new Set(items.map(({ machine }) => machine))])
   const sizeBytes = items.reduce((sum, item) => sum + item.sizeBytes, 0)
   const size = sizeBytes < 2 ** 20 ? 'less than 1 MiB' : formatMemorySize(sizeBytes)
@@ -48,9 +51,9 @@ const renderSetAside = ({ setAside }: StatusReport): string[] => {
       `  Set aside on ${machines}: ${plural(items.length, 'item')}, ${size}. To see them: quorate set-aside list`,
     )
   }
-  if (unknown.length > 0) {
+  if (unreadMachines.length > 0) {
     lines.push(
-      `  Could not see what is set aside on ${joinWithAnd(unknown)}. To try again: quorate set-aside list`,
+      `  Could not see what is set aside on ${joinWithAnd(unreadMachines)}. To try again: quorate set-aside list`,
     )
   }
 

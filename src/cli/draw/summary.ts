@@ -1,3 +1,6 @@
+// Renders the summary at the end of `up` and `apply`: topology, durations, predicted outages,
+// checks and next commands.
+
 import { keepsComponents } from '../../features/takeover/model.js'
 import { formatElapsed, formatElapsedRange } from '../duration.js'
 import type { ApplyResult, BudgetRow } from '../operations.js'
@@ -71,6 +74,7 @@ const renderNextCommands = (
   }
 
   const labelWidth = Math.max(...rows.map(([command]) => command.length))
+  // Omit the explanations if they would not fit beside the commands.
   if (labelWidth > style.columns - 40) return rows.map(([command]) => `  ${command}`)
 
   return rows.map(
@@ -78,20 +82,16 @@ const renderNextCommands = (
   )
 }
 
-const describeOutcome = (result: ApplyResult, failedChecks: number): string => {
+const describeOutcome = (result: ApplyResult, failedCheckCount: number): string => {
   const { name } = result.cluster
-  const without = result.leftOut ? ` without ${result.leftOut.join(', ')}` : ''
+  const skippedWorkersNote = result.leftOut ? ` without ${result.leftOut.join(', ')}` : ''
 
-  if (result.alreadyUp) return `${name}${without} matches its file; nothing to do`
-  if (failedChecks > 0) return `${name} was built, but some checks fail`
+  if (result.alreadyUp) return `${name}${skippedWorkersNote} matches its file; nothing to do`
+  if (failedCheckCount > 0) return `${name} was built, but some checks fail`
 
-  return `${name} is up${without} in ${formatElapsed(result.ms)}`
+  return `${name} is up${skippedWorkersNote} in ${formatElapsed(result.ms)}`
 }
 
-/**
- * Renders the summary at the end of `up` and `apply`: topology, durations, predicted outages,
- * checks and next commands.
- */
 export const renderApplySummary = (
   result: ApplyResult,
   file: string | undefined,
@@ -99,12 +99,12 @@ export const renderApplySummary = (
 ): string[] => {
   const { palette, glyphs } = style
   const { cluster } = result
-  const failedChecks = result.checks.filter((check) => check.verdict !== 'True').length
-  const sign = failedChecks > 0 ? palette.red(glyphs.bad) : palette.green(glyphs.good)
-  const headline = describeOutcome(result, failedChecks)
+  const failedCheckCount = result.checks.filter((check) => check.verdict !== 'True').length
+  const sign = failedCheckCount > 0 ? palette.red(glyphs.bad) : palette.green(glyphs.good)
+  const headline = describeOutcome(result, failedCheckCount)
 
   const details = [
-    ...(result.alreadyUp || failedChecks > 0 ? [formatElapsed(result.ms)] : []),
+    ...(result.alreadyUp || failedCheckCount > 0 ? [formatElapsed(result.ms)] : []),
     `Kubernetes ${cluster.kubernetesVersion}`,
   ]
   if (result.changed > 0) details.push(describeNeededSteps(result.changed))
@@ -113,7 +113,7 @@ export const renderApplySummary = (
   if (result.changes.length > 0 && result.changes.length <= maxListedChanges) {
     lines.push('', palette.bold('What was missing'), ...renderChanges(result, style))
   }
-  if (!result.alreadyUp || failedChecks > 0) {
+  if (!result.alreadyUp || failedCheckCount > 0) {
     lines.push('', ...drawTopology(cluster, buildPlainMarks(cluster), style))
   }
   if (!result.alreadyUp && result.stages.length > 0) {

@@ -1,3 +1,6 @@
+// Draws the cluster diagram for the terminal: a box per zone, with a cell per machine. A mark
+// (marks.ts) is a machine's health level with short notes.
+
 import {
   balancers,
   type Cluster,
@@ -68,6 +71,7 @@ const renderCell = (machine: MachineSpec, mark: Mark, width: number, style: Styl
   ]
   let line = ''
 
+  // Join the roles with " + ", wrapping at the cell width.
   for (const role of roles) {
     const next = line ? `${line} + ${roleNames[role]}` : roleNames[role]
     if (line && next.length > width - 2) {
@@ -115,6 +119,7 @@ const buildBox = (
   const cells = new Map<MachineKind, string[][]>()
   for (const kind of kinds) {
     const machinesOfKind = machines.filter((machine) => getKind(machine) === kind)
+    // Never hide just one machine: show it instead of "and 1 more".
     const visibleMachines =
       machinesOfKind.length > limit + 1 ? machinesOfKind.slice(0, limit) : machinesOfKind
     const kindCells = visibleMachines.map((machine) =>
@@ -127,14 +132,9 @@ const buildBox = (
     )
 
     if (visibleMachines.length < machinesOfKind.length) {
-      kindCells.push([
-        truncateTo(
-          style.palette.dim(
-            describeHiddenMachines(machinesOfKind.slice(visibleMachines.length), kind, marks),
-          ),
-          width,
-        ),
-      ])
+      const hiddenMachines = machinesOfKind.slice(visibleMachines.length)
+      const summary = describeHiddenMachines(hiddenMachines, kind, marks)
+      kindCells.push([truncateTo(style.palette.dim(summary), width)])
     }
     cells.set(kind, kindCells)
   }
@@ -185,7 +185,9 @@ const renderBoxRow = (
 
   for (const [index, kind] of usedKinds.entries()) {
     // Row by row, so that the second worker of each zone is next to the others.
-    const columns = boxes.map((box) => flowRows(box.cells.get(kind) ?? [], cellsPerRow, cellWidth))
+    const columns = boxes.map((box) =>
+      arrangeInRows(box.cells.get(kind) ?? [], cellsPerRow, cellWidth),
+    )
     const rows = Math.max(...columns.map((column) => column.length))
     for (let row = 0; row < rows; row++) {
       const height = Math.max(...columns.map((column) => column[row]?.length ?? 0))
@@ -201,7 +203,11 @@ const renderBoxRow = (
   return lines
 }
 
-const flowRows = (cells: readonly string[][], cellsPerRow: number, width: number): string[][] => {
+const arrangeInRows = (
+  cells: readonly string[][],
+  cellsPerRow: number,
+  width: number,
+): string[][] => {
   const rows: string[][] = []
   for (let i = 0; i < cells.length; i += cellsPerRow) {
     rows.push(joinCells(cells.slice(i, i + cellsPerRow), width))
@@ -278,6 +284,9 @@ const renderEndpoint = (
  */
 export const drawTopology = (cluster: Cluster, marks: Marks, style: Style): string[] => {
   const zones = [...new Set(cluster.machines.map((machine) => machine.zone ?? ''))].sort()
+
+  // A box needs 26 columns, including the one-column gap to the next box. Its borders and padding
+  // take 4 columns, and the cells inside it are 2 columns apart.
   const columns = Math.max(28, Math.min(style.columns, 120))
   const boxesPerRow = Math.max(1, Math.min(zones.length, Math.floor((columns + 1) / 26)))
   const innerWidth = Math.min(40, Math.floor((columns - (boxesPerRow - 1)) / boxesPerRow) - 4)
@@ -307,14 +316,18 @@ export const drawTopology = (cluster: Cluster, marks: Marks, style: Style): stri
     balancers(cluster).length > 0
       ? balancers(cluster)
       : cluster.machines.filter((machine) => machine.roles.includes('control-plane'))
-  const targets = topRow
+  const connectedBoxIndexes = topRow
     .map((_, i) => i)
     .filter((i) => endpointMachines.some((machine) => (machine.zone ?? '') === zones[i]))
 
   const lines = [
     ...renderEndpoint(cluster, marks.endpoint, columns, style).map((line) => centre(line, middle)),
     style.palette.dim(
-      renderConnector(middle, targets.length > 0 ? targets.map(getBoxCentre) : [middle], style),
+      renderConnector(
+        middle,
+        connectedBoxIndexes.length > 0 ? connectedBoxIndexes.map(getBoxCentre) : [middle],
+        style,
+      ),
     ),
   ]
 

@@ -1,3 +1,6 @@
+// Lays out one frame of the live progress view: a header, the steps that run locally, and one row
+// ("lane") per machine. live.ts writes the frames to the terminal.
+
 import { formatElapsed } from '../duration.js'
 import type { Glyphs } from '../glyphs.js'
 import { displayWidth, type Palette, padTo, truncateTo } from '../style.js'
@@ -24,8 +27,10 @@ const renderBar = (fraction: number, width: number, glyphs: Glyphs, palette: Pal
 
 /** "812 of 3,021 packages  27 %  about 4 min left". A total of 0 is unknown. */
 export const describeAmount = (amount: StepAmount): string => {
-  const [unit, size] = amount.unit === 'bytes' ? ['MB', 1e6] : [amount.unit, 1]
-  const formatNumber = (value: number) => Math.round(value / size).toLocaleString('en')
+  const isBytes = amount.unit === 'bytes'
+  const unit = isBytes ? 'MB' : amount.unit
+  const divisor = isBytes ? 1e6 : 1
+  const formatNumber = (value: number) => Math.round(value / divisor).toLocaleString('en')
   const parts = [
     `${formatNumber(amount.done)} ${amount.total > 0 ? `of ${formatNumber(amount.total)} ` : ''}${unit}`,
   ]
@@ -57,12 +62,12 @@ const justify = (left: string, right: string, columns: number): string => {
 const renderStep = (
   name: string,
   step: RunningStep,
-  hiddenSteps: number,
+  hiddenStepCount: number,
   state: RunState,
   columns: number,
   { glyphs, palette }: ProgressStyle,
 ): string => {
-  const others = hiddenSteps > 0 ? palette.dim(` +${hiddenSteps}`) : ''
+  const others = hiddenStepCount > 0 ? palette.dim(` +${hiddenStepCount}`) : ''
   const amount = step.amount ? `  ${palette.dim(describeAmount(step.amount))}` : ''
   const note = step.amount?.note ? `  ${palette.dim(step.amount.note)}` : ''
   const time = palette.dim(formatTimer(state.nowMs - step.startedMs))
@@ -76,18 +81,18 @@ const renderStep = (
 
 const renderLane = (
   lane: Lane,
-  running: readonly RunningStep[],
+  runningSteps: readonly RunningStep[],
   state: RunState,
-  width: number,
+  nameWidth: number,
   columns: number,
   style: ProgressStyle,
 ): string => {
   const { glyphs, palette } = style
-  const name = padTo(lane.machine, width)
+  const name = padTo(lane.machine, nameWidth)
 
   // Shows the step that has run longest, because users wait for that one.
-  const [current] = running
-  if (current) return renderStep(name, current, running.length - 1, state, columns, style)
+  const [current] = runningSteps
+  if (current) return renderStep(name, current, runningSteps.length - 1, state, columns, style)
   if (lane.failed > 0) {
     return truncateTo(
       `  ${palette.bold(name)}  ${palette.red(glyphs.bad)} ${lane.last ?? ''}`,
@@ -116,7 +121,7 @@ const maxLocalSteps = 6
  * Rank of a lane if there is not enough room for all: failed and running first, then finished, then
  * waiting.
  */
-const rank = (lane: Lane, isBusy: boolean): number => {
+const getLaneRank = (lane: Lane, isBusy: boolean): number => {
   if (lane.failed > 0) return 0
   if (isBusy) return 1
 
@@ -151,10 +156,10 @@ const renderHeader = (
 
 const describeHiddenLanes = (
   lanes: readonly Lane[],
-  running: ReadonlyMap<string, unknown>,
+  stepsByMachine: ReadonlyMap<string, unknown>,
 ): string => {
-  const working = lanes.filter((lane) => running.has(lane.machine)).length
-  const idle = lanes.filter((lane) => !running.has(lane.machine) && lane.done > 0).length
+  const working = lanes.filter((lane) => stepsByMachine.has(lane.machine)).length
+  const idle = lanes.filter((lane) => !stepsByMachine.has(lane.machine) && lane.done > 0).length
   const waiting = lanes.length - working - idle
 
   return `  and ${lanes.length} more: ${working} working, ${idle} idle, ${waiting} waiting`
@@ -171,43 +176,60 @@ export const drawFrame = (
   style: ProgressStyle,
 ): string[] => {
   const columns = Math.max(20, size.columns - 1)
-  const running = new Map<string, RunningStep[]>()
+  const stepsByMachine = new Map<string, RunningStep[]>()
   for (const step of [...state.running.values()].sort((a, b) => a.startedMs - b.startedMs)) {
-    running.set(step.machine, [...(running.get(step.machine) ?? []), step])
+    stepsByMachine.set(step.machine, [...(stepsByMachine.get(step.machine) ?? []), step])
   }
 
   // Work on this computer (building the bundle) has no machine. Each of its steps has its own line,
   // because each has its own progress.
-  const localSteps = running.get('') ?? []
+  const localSteps = stepsByMachine.get('') ?? []
   const lanes = [...state.lanes.values()].filter((lane) => lane.machine !== '')
 
   const lines = renderHeader(state, columns, tick, style)
+
+  // Leave one row for the cursor and one blank row below the header. Local steps leave room for up
+  // to four lanes.
   const freeRows = size.rows - 1 - lines.length - 1
-  const visibleSteps = localSteps.slice(
-    0,
-    Math.max(1, Math.min(maxLocalSteps, freeRows - Math.min(lanes.length, 4))),
+  const rowsForLocalSteps = Math.min(maxLocalSteps, freeRows - Math.min(lanes.length, 4))
+  const visibleSteps = localSteps.slice(0, Math.max(1, rowsForLocalSteps))
+  const visibleLanes = selectLanes(
+    lanes,
+    stepsByMachine,
+    Math.max(1, freeRows - visibleSteps.length),
   )
-  const visibleLanes = selectLanes(lanes, running, Math.max(1, freeRows - visibleSteps.length))
-  const width = Math.max(
+  const nameWidth = Math.max(
     visibleSteps.length > 0 ? localLabel.length : 0,
     ...visibleLanes.map((lane) => displayWidth(lane.machine)),
   )
 
   if (visibleLanes.length + visibleSteps.length > 0) lines.push('')
   for (const [i, step] of visibleSteps.entries()) {
-    const hiddenSteps = i === visibleSteps.length - 1 ? localSteps.length - visibleSteps.length : 0
+    const hiddenStepCount =
+      i === visibleSteps.length - 1 ? localSteps.length - visibleSteps.length : 0
     lines.push(
-      renderStep(padTo(i === 0 ? localLabel : '', width), step, hiddenSteps, state, columns, style),
+      renderStep(
+        padTo(i === 0 ? localLabel : '', nameWidth),
+        step,
+        hiddenStepCount,
+        state,
+        columns,
+        style,
+      ),
     )
   }
 
   for (const lane of visibleLanes) {
-    lines.push(renderLane(lane, running.get(lane.machine) ?? [], state, width, columns, style))
+    lines.push(
+      renderLane(lane, stepsByMachine.get(lane.machine) ?? [], state, nameWidth, columns, style),
+    )
   }
 
   if (visibleLanes.length < lanes.length) {
     const hiddenLanes = lanes.filter((lane) => !visibleLanes.includes(lane))
-    lines.push(style.palette.dim(truncateTo(describeHiddenLanes(hiddenLanes, running), columns)))
+    lines.push(
+      style.palette.dim(truncateTo(describeHiddenLanes(hiddenLanes, stepsByMachine), columns)),
+    )
   }
 
   return lines.slice(0, Math.max(1, size.rows - 1)).map((line) => truncateTo(line, columns))
@@ -215,13 +237,17 @@ export const drawFrame = (
 
 const selectLanes = (
   lanes: readonly Lane[],
-  running: ReadonlyMap<string, unknown>,
+  stepsByMachine: ReadonlyMap<string, unknown>,
   maxRows: number,
 ): Lane[] => {
   if (lanes.length <= maxRows) return [...lanes]
 
   const topLanes = [...lanes]
-    .sort((a, b) => rank(a, running.has(a.machine)) - rank(b, running.has(b.machine)))
+    .sort(
+      (a, b) =>
+        getLaneRank(a, stepsByMachine.has(a.machine)) -
+        getLaneRank(b, stepsByMachine.has(b.machine)),
+    )
     .slice(0, maxRows - 1)
   const selection = new Set(topLanes)
 

@@ -7,6 +7,7 @@ import { createRunState, updateRunState } from './state.js'
 import { clearBelow, clearLineEnd, hideCursor, showCursor, upLines } from './terminal.js'
 
 export interface Progress {
+  /** Updates the view with one event of the running command. */
   take(event: Event): void
   /** Ends the live view and removes its lines. */
   close(): void

@@ -32,6 +32,7 @@ export const startPlainProgress = (
     err.write(`${style.palette.dim(stamp)}  ${text}\n`)
   }
 
+  /** Whether `key` was reported too recently. If not, records it as reported now. */
   const isThrottled = (key: string): boolean => {
     const previousMs = reportedMs.get(key)
     if (previousMs !== undefined && state.nowMs - previousMs < throttleMs) return true
@@ -66,7 +67,7 @@ export const startPlainProgress = (
         const machines = event.machines.length > 0 ? `: ${event.machines.length} machines` : ''
         print(`${event.verb} ${state.cluster}${machines}`)
       } else if (event.type === 'steps.planned') {
-        // Steps can turn out to be done already.
+        // Say "checking", because planned steps can turn out to be done already.
         print(
           `${state.command === 'drill' ? '' : 'checking '}${event.steps} ${getProgressUnit(state.command)}`,
         )
@@ -86,14 +87,8 @@ export const startPlainProgress = (
           )
         }
       } else if (event.type !== 'check.changed' || !isThrottled(event.result.id)) {
-        for (const line of renderPermanentLines(
-          event,
-          style.glyphs,
-          style.palette,
-          getStageTitle,
-        )) {
-          print(line)
-        }
+        const lines = renderPermanentLines(event, style.glyphs, style.palette, getStageTitle)
+        for (const line of lines) print(line)
       }
     },
     close: () => clearInterval(timer),

@@ -1,3 +1,5 @@
+// Accumulates the events of a running command into the state that the progress views display.
+
 import { getFaultPhaseLabel } from '../../drill/report/phase-labels.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Event } from '../../model/event.js'
@@ -35,6 +37,7 @@ export interface StageState {
   id: string
   title: string
   startedMs: number
+  /** The duration. Absent while the stage runs. */
   ms?: number
 }
 
@@ -47,12 +50,15 @@ export interface RunState {
   cluster: string
   startedMs: number
   nowMs: number
+  /** `total`, `done` and `changed` count steps. In a drill, the first two count faults. */
   total: number
   done: number
   changed: number
   failures: { step: string; title: string; machine?: string; problem: Problem }[]
   stages: StageState[]
+  /** By machine name. */
   lanes: Map<string, Lane>
+  /** By step id and machine, joined with a newline. */
   running: Map<string, RunningStep>
   checks: Map<string, CheckResult>
   finished?: { ok: boolean; ms: number }
@@ -77,7 +83,10 @@ export const createRunState = (command: string, nowMs: number): RunState => ({
 export const getProgressUnit = (command: string): string =>
   command === 'drill' ? 'faults' : 'steps'
 
-/** How long samples are kept. Compilation speed varies fivefold from one minute to the next. */
+/**
+ * How long samples are kept. The estimate needs a long window, because compilation speed varies
+ * fivefold from one minute to the next.
+ */
 const windowMs = 300_000
 
 const ensureLane = (state: RunState, machine: string): Lane => {
@@ -234,5 +243,9 @@ export const estimateRemainingMs = (amount: StepAmount): number | undefined => {
   const first = amount.samples[0]
   const last = amount.samples.at(-1)
   if (!first || !last || last.atMs - first.atMs < 3000 || last.done <= first.done) return undefined
-  return ((amount.total - amount.done) * (last.atMs - first.atMs)) / (last.done - first.done)
+
+  const elapsedMs = last.atMs - first.atMs
+  const amountInWindow = last.done - first.done
+  const remainingAmount = amount.total - amount.done
+  return (remainingAmount * elapsedMs) / amountInWindow
 }

@@ -50,18 +50,18 @@ export const openProgress = (
 }
 
 /**
- * Runs work with a progress view, and always closes the view. The run has the options that all
- * commands share.
+ * Runs an operation with a progress view, and always closes the view. The operation receives the
+ * options that all commands share, such as `emit` and `dryRun`.
  */
 export const withProgress = async <T>(
   command: string,
   context: Context,
   output: unknown,
-  work: (run: Run & { dryRun: boolean }) => Promise<T>,
+  operation: (run: Run & { dryRun: boolean }) => Promise<T>,
 ): Promise<T> => {
   const progress = openProgress(command, context, output)
   try {
-    return await work({ ...progress.run, dryRun: context.dryRun })
+    return await operation({ ...progress.run, dryRun: context.dryRun })
   } finally {
     progress.close()
   }

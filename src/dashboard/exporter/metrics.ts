@@ -1,3 +1,7 @@
+// Converts a cluster snapshot to the gauges of `quorate exporter`. Each part of the snapshot
+// (checks, endpoint, ...) has its own age. A layer is a redundant tier: the balancers, API servers
+// or etcd members.
+
 import {
   type Freshness,
   isCurrent,
@@ -5,6 +9,7 @@ import {
   type WatchedMachine,
 } from '../../model/snapshot.js'
 
+/** One time series of a gauge. */
 type Row = [labels: Record<string, string>, value: number | boolean]
 
 /** A gauge. Its full name starts with `quorate_`. */
@@ -98,15 +103,15 @@ const buildRoleMetrics = (
     .filter(({ roles }) => roles.includes('balancer'))
     .map(({ name }) => name)
 
-  const holderRows = keepFresh(virtualIp).flatMap(({ holders, silent }) =>
+  const holderRows = keepFresh(virtualIp).flatMap(({ holders, silent: unreachable }) =>
     [...new Set([...balancers, ...holders])]
-      .filter((machine) => !silent.includes(machine))
+      .filter((machine) => !unreachable.includes(machine))
       .map((machine): Row => [{ machine }, holders.includes(machine)]),
   )
 
   // Zero holders is inconclusive while a balancer is unreachable, since it may have the address.
   const conclusiveObservations = keepFresh(virtualIp).filter(
-    ({ holders, silent }) => holders.length > 0 || silent.length === 0,
+    ({ holders, silent: unreachable }) => holders.length > 0 || unreachable.length === 0,
   )
   const leaseRows = keepFresh(leases).flatMap(({ items }) =>
     items.flatMap(({ name, holder }): Row[] => (holder ? [[{ lease: name, holder }, 1]] : [])),
@@ -190,14 +195,24 @@ const buildMaintenanceMetrics = (
 }
 
 const buildExporterMetrics = (
-  { cluster, checks, endpoint, layers, virtualIp, leases, due, drift, troubles }: Snapshot,
+  {
+    cluster,
+    checks,
+    endpoint,
+    layers,
+    virtualIp,
+    leases,
+    due,
+    drift,
+    troubles: watcherErrors,
+  }: Snapshot,
   nowMs: number,
 ): Metric[] => {
   const { version, balancer, observed } = cluster
   const oldestLayer = layers.toSorted((a, b) => a.staleAtMs - b.staleAtMs)[0]
 
-  // Every cluster has checks, so they are stale until their first result. The other parts may not
-  // exist.
+  // Every cluster has checks, so report them as stale until their first result. Other parts may not
+  // exist in this cluster, so a missing one gets no row.
   const parts = Object.entries({
     checks,
     endpoint,
@@ -224,7 +239,7 @@ const buildExporterMetrics = (
     metric(
       'exporter_troubles',
       'The problems that keep the exporter from looking. Its standard error names them.',
-      [[{}, troubles.length]],
+      [[{}, watcherErrors.length]],
     ),
   ]
 }

@@ -1,3 +1,6 @@
+// The dashboard card for a quorate command that runs in another process, such as an upgrade or a
+// drill: its progress, its effect on clients, and its log.
+
 import type { VNode } from 'preact'
 import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
 import { faultVerdictLabels, getFaultMark } from '../../drill/report/html/marks.js'
@@ -61,7 +64,7 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
   </ul>
 )
 
-const CurrentWork = ({ activity: { fault, running } }: { activity: Activity }): VNode | null => {
+const CurrentSteps = ({ activity: { fault, running } }: { activity: Activity }): VNode | null => {
   if (fault === undefined && running.length === 0) return null
 
   return (
@@ -113,8 +116,8 @@ const StateBadge = ({ activity, clock }: { activity: Activity; clock: Clock }): 
 /** Shows the progress of the running change or drill, or the result of the last one. */
 export const ActivityCard = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
   const { verb: command, state, done, total, clients, requests, faults, log } = activity
-  const failed = countFailedFaults(activity)
-  const running = state === 'running'
+  const failedFaultCount = countFailedFaults(activity)
+  const isRunning = state === 'running'
 
   const samples = requests.map((request) => ({
     atMs: Date.parse(request.at),
@@ -136,7 +139,7 @@ export const ActivityCard = ({ activity, clock }: { activity: Activity; clock: C
 
   return (
     <Card title={`quorate ${command}`} aside={<StateBadge activity={activity} clock={clock} />}>
-      {running && (
+      {isRunning && (
         <progress
           value={done}
           max={Math.max(1, total)}
@@ -146,16 +149,16 @@ export const ActivityCard = ({ activity, clock }: { activity: Activity; clock: C
       {total > 0 && (
         <p class="small">
           {done} of {plural(total, command === 'drill' ? 'fault' : 'step')}
-          {failed > 0 && `, ${failed} failed`}
+          {failedFaultCount > 0 && `, ${failedFaultCount} failed`}
         </p>
       )}
-      {running && <CurrentWork activity={activity} />}
-      {running && measurements}
+      {isRunning && <CurrentSteps activity={activity} />}
+      {isRunning && measurements}
       {faults.length + log.length + clients.length > 0 && (
         <Collapsible summary="What happened">
           {() => (
             <>
-              {!running && measurements}
+              {!isRunning && measurements}
               <History activity={activity} />
             </>
           )}

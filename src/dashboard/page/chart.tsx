@@ -16,6 +16,7 @@ const axisDefaults = {
   ticks: { show: false },
 }
 
+/** The time axis spans at least 30 seconds. */
 const getTimeRange = (first: number, last: number): [number, number] => [
   Math.min(first, last - 30_000),
   last,
@@ -39,6 +40,7 @@ const buildOptions = (width: number): uPlot.Options => ({
       size: 22,
       space: 90,
       grid: { show: false },
+      // Omit labels near the right edge.
       values: (plot, times) =>
         times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : formatTimeOfDay(ms))),
     },
@@ -50,6 +52,7 @@ const buildOptions = (width: number): uPlot.Options => ({
       values: (_, ticks) => ticks.map((ms) => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)),
     },
   ],
+  // In the order of `setData` below: time, latency line, failure bars.
   series: [
     {},
     {
@@ -78,6 +81,7 @@ export const Chart = ({ samples, label }: { samples: readonly Sample[]; label: s
     const chart = new uPlot(buildOptions(width), [[], [], []], element.current)
     plot.current = chart
 
+    // A canvas does not follow CSS variables, so redraw it when the colour scheme changes.
     const scheme = matchMedia('(prefers-color-scheme: dark)')
     const redraw = (): void => chart.redraw()
     scheme.addEventListener('change', redraw)

@@ -73,7 +73,8 @@ export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }
   const { checks } = snapshot
   const unpassedChecks = listUnpassedChecks(snapshot)
 
-  // One failure makes many other checks unknown, so unknown checks only show if none has failed.
+  // One failure makes many other checks unknown, so show only the failed ones, which sort first. If
+  // none has failed, show up to three unknown ones.
   const visibleCount = unpassedChecks.filter((check) => check.verdict === 'False').length || 3
   const passedChecks = checks?.items.filter((item) => item.verdict === 'True') ?? []
   const inapplicableChecks = checks?.items.filter((item) => item.verdict === 'NotApplicable') ?? []

@@ -1,3 +1,6 @@
+// UI components shared by the dashboard's cards. A `Mark` is a status that selects icon and colour;
+// `open` means unknown or stale.
+
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { drawMarkShape, type Mark } from '../../drill/report/html/marks.js'
@@ -26,6 +29,7 @@ export const Badge = ({ mark, children }: { mark: Mark; children: ComponentChild
   </span>
 )
 
+/** Shows when a part of the snapshot was observed, as a warning badge if it is stale. */
 export const Age = ({
   part,
   clock,

@@ -1,3 +1,7 @@
+// Derives the dashboard's headline from a cluster snapshot. A layer is a redundant tier (balancers,
+// API servers or etcd members). Its `survives` is the number of further failures that it tolerates,
+// and is negative if the layer is down.
+
 import { joinWithAnd, plural } from '../../drill/report/format.js'
 import type { Mark } from '../../drill/report/html/marks.js'
 import type { Role } from '../../model/cluster.js'
@@ -13,7 +17,9 @@ export const layerLabels: Record<LayerName, { title: string; singular: string; r
 
 /** Whether the cluster is redundant, and what to do if it is not. */
 export interface HealthSummary {
+  /** Selects icon and colour. `open` means unknown or stale. */
   mark: Mark
+  /** The short status for the badge and the tab title: "Redundant", "Failing". */
   word: string
   headline: string
   reason: string

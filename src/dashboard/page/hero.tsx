@@ -6,16 +6,17 @@ import { Badge, HintText, StatusIcon } from './components.js'
 import { type HealthSummary, layerLabels } from './health.js'
 import { type Clock, isStale } from './time.js'
 
-const getToleranceMark = (survives: number): Mark => {
-  if (survives > 0) return 'good'
-  return survives === 0 ? 'warn' : 'bad'
+const getToleranceMark = (toleratedFailures: number): Mark => {
+  if (toleratedFailures > 0) return 'good'
+  return toleratedFailures === 0 ? 'warn' : 'bad'
 }
 
+/** A tile for one redundant tier: the balancers, API servers or etcd members. */
 const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode => {
-  const { total, serving, needed, survives } = layer
+  const { total, serving, needed, survives: toleratedFailures } = layer
   const stale = isStale(layer, clock)
-  const mark = stale ? 'plain' : getToleranceMark(survives)
-  const tolerance = survives < 0 ? 'Lost' : survives
+  const mark = stale ? 'plain' : getToleranceMark(toleratedFailures)
+  const tolerance = toleratedFailures < 0 ? 'Lost' : toleratedFailures
   const getInstanceMark = (index: number): Mark => (index < serving ? 'good' : 'bad')
 
   return (
@@ -23,7 +24,7 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
       <h2>{layerLabels[layer.layer].title}</h2>
       <p class="figure">
         <b>{stale ? '?' : tolerance}</b>
-        {stale ? ' stale' : survives >= 0 && ' more may fail'}
+        {stale ? ' stale' : toleratedFailures >= 0 && ' more may fail'}
       </p>
       <p class="pips">
         {Array.from({ length: total }, (_, i) => (

@@ -11,6 +11,7 @@ const commandPattern =
 export const splitHint = (hint: string): { text: string; isCommand: boolean }[] =>
   hint
     .split(commandPattern)
+    // `split` puts the pattern's captured commands at the odd indexes.
     .map((text, i) => ({ text: text.trim(), isCommand: i % 2 === 1 }))
     .filter(({ text }) => text !== '')
 

@@ -1,3 +1,6 @@
+// The cards in the dashboard's side column: endpoint latency, lease holders, upcoming maintenance,
+// drift from the cluster file, and drill reports.
+
 import type { VNode } from 'preact'
 import { formatMs, formatUtcMinute, plural } from '../../drill/report/format.js'
 import type { Mark } from '../../drill/report/html/marks.js'
@@ -38,7 +41,9 @@ export const Latency = ({
   )
 }
 
-/** Lists the lease holders if the map cannot show them, because one is missing or is a pod. */
+/**
+ * Lists the lease holders if the topology map cannot show them, because one is missing or is a pod.
+ */
 export const Leaders = ({ snapshot: { leases, machines }, clock }: Props): VNode | null => {
   if (leases === undefined) return null
 
@@ -100,9 +105,11 @@ const DueList = ({ items, clock }: { items: readonly DueItem[]; clock: Clock }):
   </ul>
 )
 
+/** Lists upcoming maintenance, such as expiring certificates and due backups. */
 export const DueSoon = ({ snapshot: { due }, clock }: Props): VNode | null => {
   if (due === undefined) return null
 
+  // Urgent items first, then by deadline. `|| 0` replaces the NaN of two items without one.
   const items = due.items.toSorted(
     (a, b) => Number(b.soon) - Number(a.soon) || (a.dueMs ?? Infinity) - (b.dueMs ?? Infinity) || 0,
   )

@@ -1,3 +1,7 @@
+// Builds the content of the dashboard's topology map. A tile is a machine's box, and a chip is a
+// status label in it, such as "etcd leader". A chip's tone selects its colour: `lead` marks a
+// leader or the virtual IP holder, `plain` a stale value, and `open` an unknown state.
+
 import { joinWithAnd } from '../../drill/report/format.js'
 import type { Drawing } from '../../drill/report/html/map.js'
 import type { Chip, Tile } from '../../drill/report/html/map-tile.js'
@@ -28,9 +32,9 @@ const buildProxyChips = (
 ): Chip[] => {
   if (!running) return [{ text: 'proxy down', tone: 'bad' }]
 
-  const up = backends.filter((backend) => backend.up).length
-  const text = backends.length === 0 ? 'proxy runs' : `${up}/${backends.length} backends`
-  const backendsChip: Chip = { text, tone: getBackendsTone(up, backends.length) }
+  const upCount = backends.filter((backend) => backend.up).length
+  const text = backends.length === 0 ? 'proxy runs' : `${upCount}/${backends.length} backends`
+  const backendsChip: Chip = { text, tone: getBackendsTone(upCount, backends.length) }
   if (standby === undefined || holdsVirtualIp) return [backendsChip]
 
   return [buildStatusChip(standby === 'ready', 'standby', 'cannot take over'), backendsChip]
@@ -49,7 +53,8 @@ const buildObservedChips = (
     }
   }
 
-  // A balancer's missing heartbeat is noticed long before the next SSH attempt.
+  // A balancer's missing heartbeat shows long before the next SSH attempt fails, so it also counts
+  // as unreachable.
   const missedHeartbeat = virtualIp?.silent.includes(name) === true && !isStale(virtualIp, clock)
   const isSshDown = ssh?.reachable === false
   if (missedHeartbeat || isSshDown) {
@@ -123,7 +128,7 @@ export const buildMachineTile = (
   const tones = localChips.map((chip) => chip.tone)
   const mark = (['bad', 'open', 'warn'] as const).find((tone) => tones.includes(tone)) ?? 'good'
 
-  const hint = [
+  const tooltip = [
     `${name} · ${detail}`,
     chips.map((chip) => chip.text).join(', '),
     ...listUnhealthyReasons(machine),
@@ -131,7 +136,7 @@ export const buildMachineTile = (
 
   const holdsVirtualIp =
     snapshot.virtualIp?.holders.includes(name) === true && !isStale(snapshot.virtualIp, clock)
-  return { name, zone, roles, chips, detail, mark, hint, holds: holdsVirtualIp }
+  return { name, zone, roles, chips, detail, mark, hint: tooltip, holds: holdsVirtualIp }
 }
 
 const isWorker = ({ roles }: Tile): boolean => roles.length === 1 && roles[0] === 'worker'
@@ -145,11 +150,13 @@ const shrinkWorkerTiles = (tiles: readonly Tile[]): readonly Tile[] => {
   if (workers.length <= 9) return tiles
 
   const unhealthyWorkers = workers.filter((worker) => worker.mark !== 'good')
-  const isRare = (tile: Tile): boolean =>
+  const keepsFullTile = (tile: Tile): boolean =>
     unhealthyWorkers.includes(tile) &&
     unhealthyWorkers.filter((other) => other.zone === tile.zone).length <= 3
 
-  return tiles.map((tile) => (isWorker(tile) && !isRare(tile) ? { ...tile, small: true } : tile))
+  return tiles.map((tile) =>
+    isWorker(tile) && !keepsFullTile(tile) ? { ...tile, small: true } : tile,
+  )
 }
 
 const buildEndpointBox = (
@@ -166,8 +173,8 @@ const buildEndpointBox = (
     }
   }
 
-  const { holders, silent, movedAtMs } = virtualIp
-  const noHolder = silent.length > 0 ? 'no responding machine' : 'no machine'
+  const { holders, silent: unreachableBalancers, movedAtMs } = virtualIp
+  const noHolder = unreachableBalancers.length > 0 ? 'no responding machine' : 'no machine'
   const location = `virtual IP on ${joinWithAnd(holders) || noHolder}`
   if (isStale(virtualIp, clock)) return { text, caption: `stale: ${location}`, mark: 'open' }
   if (isDown) return { text, caption: `not ready; ${location}`, mark: 'bad' }

@@ -2,6 +2,7 @@ import { plural } from '../../drill/report/format.js'
 import { type Freshness, isCurrent } from '../../model/snapshot.js'
 import type { ConnectionState } from './connection.js'
 
+/** The server's time in its last message, and whether the connection to it is lost. */
 export type Clock = Pick<ConnectionState, 'nowMs' | 'lost'>
 
 export const isStale = (part: Freshness | undefined, { nowMs, lost }: Clock): boolean =>

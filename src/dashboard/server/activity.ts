@@ -1,3 +1,6 @@
+// Reconstructs the progress of the latest quorate command (a "run") from the events in the
+// cluster's journal, for the dashboard's activity card.
+
 import { getFaultPhaseLabel } from '../../drill/report/phase-labels.js'
 import { getProblemTexts } from '../../model/codes.js'
 import type { Event } from '../../model/event.js'
@@ -40,6 +43,7 @@ const applyEvent = (state: ActivityState, event: Event): void => {
       break
     case 'step.done':
       state.steps.delete(`${event.step}\n${event.machine}`)
+      // A drill's progress counts faults instead of steps.
       if (state.verb !== 'drill') state.done++
       if (event.changed) log({ level: 'done', text: event.title, ...toMachineField(event.machine) })
       break

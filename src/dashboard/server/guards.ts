@@ -1,3 +1,5 @@
+// Access control for the dashboard: the URL secret, Host and Origin checks, and security headers.
+
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { MiddlewareHandler } from 'hono'
 import { sha256 } from '../../base/sha256.js'
@@ -20,8 +22,8 @@ const basePolicy =
 const pagePolicy = `${basePolicy}; script-src 'self'; style-src 'self'; connect-src 'self'`
 
 /**
- * A report is a file from the disk. It runs no script, and does not share the origin of the
- * dashboard.
+ * Drill reports are HTML files read from disk, so they are sandboxed: no scripts, and no access to
+ * the dashboard's origin.
  */
 export const reportPolicy = `${basePolicy}; style-src 'unsafe-inline'; sandbox`
 

@@ -40,6 +40,7 @@ const readReportLink = async (id: string, file: string): Promise<ReportLink> => 
 export const createReportLister = (
   directory: string,
 ): (() => Promise<{ reports: ReportLink[]; troubles: string[] }>) => {
+  // Maps a report's id and modification time to its link, or to an error message.
   let cache = new Map<string, ReportLink | string>()
   return async () => {
     const entries = new Map<string, ReportLink | string>()

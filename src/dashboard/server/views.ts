@@ -1,3 +1,6 @@
+// Assembles the `View` that the dashboard sends to browsers: the cluster's current state, the
+// progress of the latest quorate command (from its journal), and the list of drill reports.
+
 import { resolve } from 'node:path'
 import { monotonicMs, pause } from '../../base/clock.js'
 import { describeError } from '../../base/describe-error.js'
@@ -47,20 +50,24 @@ export const followViews = async (
 
   /** Returns whether something has changed. */
   const poll = async (): Promise<boolean> => {
-    const previous = activity
+    const previousActivity = activity
     if ((await readJournal()) || activity?.state === 'running') {
-      const run = runState?.run
+      // An unfinished run that no longer holds the cluster lock was killed.
+      const runId = runState?.run
       const isLocked =
         runState?.state === 'running' && (await isProcessLockHeld(resolve(files.lock)))
 
-      // The run may have ended, and another may have started, while the lock was tested.
-      const isNewer = !isLocked && (await readJournal()) && runState?.run !== run
-      activity = runState && toActivity(runState, isLocked || isNewer)
+      // The run may have ended, and another may have started, while the lock was tested. Read the
+      // journal again, so that neither is reported as killed.
+      const hasNewRunStarted = !isLocked && (await readJournal()) && runState?.run !== runId
+      activity = runState && toActivity(runState, isLocked || hasNewRunStarted)
     }
 
-    const isSameRunState = activity?.state === previous?.state && activity?.run === previous?.run
+    // List the reports again only when a run starts or ends, or when the interval has passed.
+    const isSameRunState =
+      activity?.state === previousActivity?.state && activity?.run === previousActivity?.run
     if (isSameRunState && monotonicMs() < listedAtMs + reportsIntervalMs) {
-      return JSON.stringify(activity) !== JSON.stringify(previous)
+      return JSON.stringify(activity) !== JSON.stringify(previousActivity)
     }
 
     listedAtMs = monotonicMs()
@@ -69,7 +76,7 @@ export const followViews = async (
   }
 
   const pollAndNotify = async (): Promise<void> => {
-    const previous = readError
+    const previousError = readError
     const changed = await poll().then(
       (result) => {
         readError = undefined
@@ -81,7 +88,7 @@ export const followViews = async (
       },
     )
 
-    if (changed || readError !== previous) {
+    if (changed || readError !== previousError) {
       for (const listener of listeners) listener()
     }
   }

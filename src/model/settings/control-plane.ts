@@ -1,7 +1,10 @@
+// The schema of `spec.controlPlane` in the cluster file: configuration files and kubeadm patches
+// for the control plane components.
+
 import { z } from 'zod'
 import { localFile, secretFile } from './field-types.js'
 
-const others = z
+const referencedFiles = z
   .array(secretFile('A file, relative to this file. Secret.'))
   .meta({ description: 'Files that the other files refer to, as /etc/kubernetes/quorate/NAME.' })
 
@@ -26,16 +29,19 @@ const files = z.strictObject({
       'oidc-ca-file': localFile('The CA certificate of the OIDC provider.'),
       'token-auth-file': secretFile('Static tokens. Secret.'),
       'tracing-config-file': localFile('A TracingConfiguration.'),
-      others,
+      others: referencedFiles,
     })
     .partial()
     .meta({ description: 'Files for the API server, flag: path.' }),
   controllerManager: z
-    .strictObject({ 'cloud-config': secretFile('Settings of the cloud provider. Secret.'), others })
+    .strictObject({
+      'cloud-config': secretFile('Settings of the cloud provider. Secret.'),
+      others: referencedFiles,
+    })
     .partial()
     .meta({ description: 'Files for the controller manager, flag: path.' }),
   scheduler: z
-    .strictObject({ config: localFile('A KubeSchedulerConfiguration.'), others })
+    .strictObject({ config: localFile('A KubeSchedulerConfiguration.'), others: referencedFiles })
     .partial()
     .meta({ description: 'Files for the scheduler, flag: path.' }),
 })

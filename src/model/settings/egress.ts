@@ -1,3 +1,5 @@
+// The schema of `spec.registries`, `spec.proxy` and `spec.firewall` in the cluster file.
+
 import { z } from 'zod'
 import { localFile, password, port, text } from './field-types.js'
 

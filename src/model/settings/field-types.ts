@@ -2,6 +2,10 @@
 
 import { z } from 'zod'
 
+/**
+ * How the loader treats a path. See `localFile`, `secretFile`, `password`, `localFileOrDirectory`
+ * and `localPath`, in this order.
+ */
 export type PathKind = 'text' | 'secret' | 'password' | 'files' | 'unchecked'
 
 /**

@@ -1,3 +1,6 @@
+// The schema of the `keep` fields in the cluster file. When `quorate adopt` takes over a kubeadm
+// cluster, they record the existing settings that quorate preserves instead of applying its own.
+
 import { z } from 'zod'
 import { text } from './field-types.js'
 
