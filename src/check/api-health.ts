@@ -1,3 +1,6 @@
+// Health checks for failures that occur although the API servers are ready. They are advisory, so
+// no change waits for them: either the user has to repair the failure, or the change itself does.
+
 import type { ProblemName } from '../model/problem-codes.js'
 import {
   type Check,
@@ -22,10 +25,6 @@ const expectNoFailures = (failures: string[] | undefined, problemName: ProblemNa
   return checkFailed(problemName, evidence.join('; '))
 }
 
-/**
- * Checks for failures that occur although the API servers are ready. No change waits for them:
- * either the user has to repair them, or the change itself does.
- */
 export const apiHealthChecks: readonly Check[] = [
   defineCheck({
     id: 'cluster/writes',

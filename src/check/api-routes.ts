@@ -1,3 +1,6 @@
+// Health checks of the routes by which nodes and pods reach the API servers. Each node opens
+// several test connections to its API endpoint; the facts called `entries` hold the results.
+
 import { type Cluster, controlPlanes, type MachineSpec, nodes } from '../model/cluster.js'
 import type { ApiRouteFacts } from '../observe/live.js'
 import { listPodApiAddresses } from '../render/endpoint.js'
@@ -47,15 +50,15 @@ const fromNodesCheck = defineCheck({
   after: ['control-plane/ready', 'hosted/reached'],
   applies: hasExternalOrLocalBalancer,
   requires: [needsManagedConfiguration],
-  evaluate: (cluster, _observed, { entries }) => {
-    if (!entries) return checkUnknown('the nodes were not queried')
+  evaluate: (cluster, _observed, { entries: routes }) => {
+    if (!routes) return checkUnknown('the nodes were not queried')
 
     const findings = nodes(cluster).map((machine) => {
-      const route = entries.find(({ node }) => node === machine.name)
+      const route = routes.find(({ node }) => node === machine.name)
       return inspectRoute(cluster, machine, route)
     })
 
-    const evidence = `${formatFindingNames(findings)}, ${entries[0]?.tries} connections each`
+    const evidence = `${formatFindingNames(findings)}, ${routes[0]?.tries} connections each`
     return evaluateFindings(findings, 'node-cannot-reach-api', evidence)
   },
 })
@@ -67,10 +70,10 @@ const allServersCheck = defineCheck({
   after: ['control-plane/ready', 'endpoint/from-nodes'],
   applies: (cluster) => cluster.balancer === 'external',
   requires: [needsClusterFile],
-  evaluate: (cluster, _observed, { entries }) => {
-    if (!entries) return checkUnknown('the nodes were not queried')
+  evaluate: (cluster, _observed, { entries: routes }) => {
+    if (!routes) return checkUnknown('the nodes were not queried')
 
-    const workingRoutes = entries.filter((route) => route.tries > route.failed)
+    const workingRoutes = routes.filter((route) => route.tries > route.failed)
     const nodeCount = nodes(cluster).length
     if (workingRoutes.length < nodeCount) {
       const connectedNodes = formatNameList(workingRoutes.map(({ node }) => node))
@@ -111,10 +114,10 @@ const listDesiredAddresses = (cluster: Cluster, actualAddresses: string[]): read
  */
 const reportAddress = (cluster: Cluster, address: string, text: string): Finding => {
   const machines = controlPlanes(cluster)
-  const owner =
+  const culprit =
     machines.find((machine) => machine.address === address) ?? machines[0] ?? cluster.hosted?.host
 
-  return findingFailed(address, text, { machine: owner?.name ?? address })
+  return findingFailed(address, text, { machine: culprit?.name ?? address })
 }
 
 const fromPodsCheck = defineCheck({
@@ -142,5 +145,4 @@ const fromPodsCheck = defineCheck({
   },
 })
 
-/** Checks of the routes by which nodes and pods reach the API servers. */
 export const apiRouteChecks: readonly Check[] = [fromNodesCheck, allServersCheck, fromPodsCheck]

@@ -1,3 +1,6 @@
+// Health check of the scheduled etcd backups. Each control plane reports its newest backup, the
+// outcome of its last attempt, and when the schedule was configured (`sinceMs`).
+
 import {
   type Check,
   checkFailed,
@@ -55,7 +58,8 @@ const recentBackupCheck = defineCheck({
     const failure = reports.find((report) => report.outcome !== 'ok')
     if (failure) return warnOverdue(failure.machine, `${age}; ${failure.outcome}`)
 
-    // One backup may fail, and the machines check only hourly whether the next is due.
+    // Allows two intervals, so that one backup may fail, plus an hour, because the machines check
+    // only hourly whether a backup is due.
     const maxAgeMs = (2 * backup.everyHours + 1) * hourMs
     const configuredAtMs = Math.max(...reports.map((report) => report.sinceMs ?? 0))
     const waitingSinceMs = newestMs > 0 ? newestMs : Math.max(newestMs, configuredAtMs)

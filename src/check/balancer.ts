@@ -1,3 +1,5 @@
+// Health checks of the proxies (haproxy or nginx) in front of the API servers.
+
 import { groupBy } from '../base/group-by.js'
 import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
@@ -106,7 +108,8 @@ const inspectBackends = (
 
   if (rows.length === 0) return findingUnknown(facts.machine, 'haproxy reports no backends')
 
-  // In an observed cluster, `doctor` reports the servers that the proxy does not know.
+  // In an observed cluster (one that quorate did not build), `doctor` reports API servers that are
+  // missing from the proxy's configuration, so this check passes.
   const upCount = new Set(rows.map(({ server }) => server)).size - downServers.length
   if (upCount < desiredCount && !cluster.observed) {
     return findingFailed(facts.machine, `uses ${upCount} API servers, the file has ${desiredCount}`)
@@ -156,8 +159,7 @@ const sameConfigCheck = defineCheck({
   description: 'all balancers have the same proxy configuration',
   needs: ['balancers'],
   steady: true,
-  // A change preserves manual edits. Its steps remove any other difference when they write the
-  // files.
+  // A change removes every difference except manual edits, which only the user can resolve.
   needsManualRepair: () => true,
   applies: (cluster) => listProxyMachines(cluster).length > 1,
   requires: [needsManagedConfiguration],
@@ -186,5 +188,4 @@ const sameConfigCheck = defineCheck({
   },
 })
 
-/** Checks of the proxies (haproxy or nginx) in front of the API servers. */
 export const balancerChecks: readonly Check[] = [runningCheck, backendsCheck, sameConfigCheck]

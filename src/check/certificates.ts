@@ -1,3 +1,5 @@
+// Health checks of the certificates that the API servers present, and of those on the nodes' disks.
+
 import { lifetimes } from '../config/lifetimes.js'
 import { endpointAddresses } from '../features/dual-stack/model.js'
 import { type Cluster, endpointNames, type MachineSpec, nodes } from '../model/cluster.js'
@@ -104,9 +106,7 @@ const namesCheck = defineCheck({
   },
 })
 
-/**
- * Reports on the certificate file of a node that expires first, among its CA or leaf certificates.
- */
+/** Reports on whichever of a node's CA or leaf certificate files expires first. */
 const inspectFiles = (
   cluster: Cluster,
   { name, keep }: MachineSpec,
@@ -114,8 +114,9 @@ const inspectFiles = (
 ): Finding => {
   const isCA = kind === 'ca'
 
-  // With kubeadm's defaults, the kubelet signs its serving certificate itself and never renews it,
-  // and nobody verifies it.
+  // With kubeadm's defaults, the kubelet self-signs its serving certificate and never renews it.
+  // Nobody verifies it, so its expiry is ignored. This concerns clusters that quorate did not build
+  // (`observed`) and nodes that it took over (`keep`).
   const hasKubeadmKubelet = Boolean(cluster.observed || keep)
   const isUnused = (path: string): boolean => hasKubeadmKubelet && path.endsWith('/kubelet.crt')
 
@@ -178,7 +179,6 @@ const caFilesCheck = defineCheck({
   },
 })
 
-/** Checks of the certificates that the API servers present, and of those on the nodes' disks. */
 export const certificateChecks: readonly Check[] = [
   expiryCheck,
   namesCheck,

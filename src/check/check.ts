@@ -1,3 +1,7 @@
+// The building blocks of health checks: `defineCheck`, the verdicts, and per-item findings. A check
+// reads two sets of facts, `Observed` and `Live`, which src/observe collects in named groups
+// (`Part`). A "wait" is a call of `waitForChecks`, which polls checks during a change.
+
 import { describeError } from '../base/describe-error.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
@@ -106,6 +110,7 @@ export const checkUnknown = (
 
 const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): CheckResult => {
   const { verdict, evidence } = evaluation
+  // `claim` is the key of the description in JSON output and problem texts.
   const identity = { id: definition.id, claim: definition.description }
   const result = { ...identity, verdict, evidence }
   if (evaluation.verdict === 'True') {
@@ -142,6 +147,7 @@ const workerParts: readonly Part[] = [
 const coversWorkers = ({ needs }: CheckDefinition): boolean =>
   needs.some((part) => workerParts.includes(part))
 
+/** Skips the workers that the user has fenced (taken out of service), and says so in a note. */
 const evaluateWithoutFencedWorkers = (
   definition: CheckDefinition,
   cluster: Cluster,
@@ -233,7 +239,9 @@ export type Finding = {
   name: string
   state: 'ok' | 'failed' | 'unknown'
   text: string
+  /** The machine to which a failure is attributed. Default: `name`. */
   machine?: string
+  /** Values for the placeholders in the problem's texts. */
   data?: Problem['data']
 }
 

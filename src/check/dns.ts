@@ -1,3 +1,6 @@
+// Health checks of the CoreDNS replicas and their PodDisruptionBudget. `observed` holds the
+// collected facts, whereas `cluster.observed` marks a cluster that quorate did not build.
+
 import { type Cluster, controlPlanes, nodes } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { Observed, PodFacts } from '../model/observed.js'

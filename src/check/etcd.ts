@@ -1,3 +1,5 @@
+// Health checks of etcd's membership, leadership, data consistency and storage.
+
 import { discardError } from '../base/trace.js'
 import { nearlyFullRatio } from '../etcd/reclaim.js'
 import { isTooLargeToHash, maxHashedBytes } from '../etcd/whole-store.js'
@@ -322,7 +324,7 @@ const hashCheck = defineCheck({
   description: 'all etcd members have the same data (equal hash at one revision)',
   needs: ['etcd-hash'],
   after: ['etcd/members', 'etcd/one-leader'],
-  // Each comparison reads all data.
+  // Each comparison reads all data, so it is not polled again once it has passed.
   steady: true,
   needsManualRepair: hasExternalEtcd,
   evaluate: (cluster, observed) => {
@@ -396,7 +398,7 @@ const diskSpeedCheck = defineCheck({
       const disk = etcdDisks.find(({ machine }) => machine === name)
       if (!disk || !(disk.slow >= 0)) return findingUnknown(name, 'its log was not read')
 
-      // An isolated slow write can come from a pause of the whole machine.
+      // An isolated slow write can come from a pause of the whole machine, so two are tolerated.
       if (disk.slow <= 2) return findingOk(name)
 
       const longestSeconds = (disk.longestMs / 1000).toFixed(1)
@@ -413,7 +415,7 @@ const diskSpeedCheck = defineCheck({
 /**
  * Free space that a member needs for its write-ahead log, in addition to the copy of its database.
  */
-const logBytes = 512 * 1024 ** 2
+const walReserveBytes = 512 * 1024 ** 2
 
 const diskSpaceCheck = defineCheck({
   id: 'etcd/disk-space',
@@ -430,8 +432,8 @@ const diskSpaceCheck = defineCheck({
         return findingUnknown(name, 'free space unknown')
       }
 
-      const text = `${toMiB(freeBytes)} MiB free, ${toMiB(databaseBytes + logBytes)} MiB needed`
-      return freeBytes < databaseBytes + logBytes
+      const text = `${toMiB(freeBytes)} MiB free, ${toMiB(databaseBytes + walReserveBytes)} MiB needed`
+      return freeBytes < databaseBytes + walReserveBytes
         ? findingFailed(name, text)
         : findingOk(name, text)
     })
@@ -440,7 +442,6 @@ const diskSpaceCheck = defineCheck({
   },
 })
 
-/** Checks of etcd's membership, leadership, data consistency and storage. */
 export const etcdChecks: readonly Check[] = [
   membersCheck,
   leaderCheck,

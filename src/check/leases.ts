@@ -1,3 +1,5 @@
+// Health checks of the leader election Leases of the controller manager and the scheduler.
+
 import type { LeaseFacts, MachineFacts, Observed } from '../model/observed.js'
 import {
   type Check,
@@ -37,9 +39,9 @@ const getLeaseAgeMs = (lease: LeaseFacts, observed: Observed): number =>
 const restartMs = 5000
 
 /**
- * How much longer a leader election can still explain the expired leases; 0 if it cannot. A
- * component that has just started waits a full lease duration before it takes over, so after a
- * restart on the only control plane there is briefly no leader.
+ * How much longer to wait for a leader election before an expired lease counts as a failure; 0 if
+ * there is no reason to wait. After a restart on the only control plane there is briefly no leader,
+ * because a component that has just started waits a full lease duration before it takes over.
  */
 export const getRemainingElectionMs = (observed: Observed): number => {
   const remainingTimes = observed.leases

@@ -1,3 +1,6 @@
+// Health checks of MetalLB, which serves the Services of type LoadBalancer. quorate deploys a test
+// web server (`web`) behind such a Service. The API's load balancers are checked in balancer.ts.
+
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import type { Cluster } from '../model/cluster.js'
 import { uninitializedTaint } from '../model/node.js'
@@ -66,7 +69,8 @@ const inspectTestServer = (status: ReplicaStatus): Finding => {
 }
 
 /**
- * MetalLB cannot start before a cloud controller, which the user installs when the cluster is up.
+ * MetalLB cannot start until a cloud controller manager has initialised a node. The user installs
+ * that after the cluster is up, so the checks must pass without it.
  */
 const awaitsCloudController = (cluster: Cluster, observed: Observed): boolean =>
   listProbedMachines(cluster).every(({ name }) =>
@@ -145,5 +149,4 @@ const reachableCheck = defineCheck({
   },
 })
 
-/** Checks of MetalLB, which serves the Services of type LoadBalancer. */
 export const loadBalancerChecks: readonly Check[] = [runningCheck, reachableCheck]

@@ -1,3 +1,5 @@
+// Health checks of the machines themselves: SSH access, clock skew and free disk space.
+
 import type { Cluster } from '../model/cluster.js'
 import type { MachineFacts, Observed } from '../model/observed.js'
 import {
@@ -47,7 +49,7 @@ const reachableCheck = defineCheck({
   },
 })
 
-/** Leases, certificates and logs contain times from the machines' own clocks. */
+/** The clocks must agree, because leases, certificates and logs contain times from them. */
 const maxSkewMs = 500
 
 const clocksCheck = defineCheck({

@@ -1,3 +1,5 @@
+// Health checks that compare the Node objects with the machines in the cluster file.
+
 import { listPodCidrs } from '../config/pod-cidr.js'
 import { parseVersion } from '../config/versions.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
@@ -55,7 +57,7 @@ const readyCheck = defineCheck({
   },
 })
 
-/** Only advice, because the controller can be installed only after the cluster is up. */
+/** Only advisory, because the controller can be installed only after the cluster is up. */
 const cloudCheck = defineCheck({
   id: 'nodes/cloud',
   description: 'the cloud controller manager has initialised every node',
@@ -134,7 +136,8 @@ const versionsCheck = defineCheck({
       nodes(cluster),
       observed,
       ({ name, kubeletVersion }, { keep }) => {
-        // On a machine with `keep`, only the kubelet's minor version has to match.
+        // A node taken over from kubeadm may keep its kubelet (`keep`). Then only the minor version
+        // has to match.
         const isKeptVersion =
           keep &&
           parseVersion(kubeletVersion).minor ===

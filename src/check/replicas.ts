@@ -1,3 +1,6 @@
+// Decides how many replicas of a Deployment, such as CoreDNS, a health check can expect to be
+// ready.
+
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { NodeFacts, Observed, PodFacts } from '../model/observed.js'
 

@@ -1,8 +1,8 @@
+// Preconditions for `Check.requires`. They can be unmet only in an observed cluster, one that
+// quorate did not build. The check is then shown as not applicable, with the reason given here.
+
 import { balancers } from '../model/cluster.js'
 import { type Condition, hasLogin, requiresManagedCluster } from '../model/condition.js'
-
-// Preconditions for `Check.requires`. Each has the reason that users see if a check is not
-// applicable to an observed cluster.
 
 export const needsClusterFile = requiresManagedCluster('there is no cluster file to compare with')
 export const needsTestPods = requiresManagedCluster("it needs quorate's test pods")

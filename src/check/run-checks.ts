@@ -1,3 +1,6 @@
+// Runs the health checks, either once or with retries that filter out transient failures. To wait
+// until all checks pass, see wait.ts.
+
 import { setTimeout } from 'node:timers/promises'
 import { pause } from '../base/clock.js'
 import type { CheckResult } from '../model/check.js'
@@ -87,9 +90,9 @@ const fingerprintFailures = (results: readonly CheckResult[]): string =>
  */
 export const checkUntilStable = async (ctx: RunChecksOptions): Promise<CheckResult[]> => {
   let { results, observed } = await observeAndCheck(ctx)
-  const electedAtMs = performance.now() + getRemainingElectionMs(observed)
+  const electionDeadlineMs = performance.now() + getRemainingElectionMs(observed)
   const awaitsLeader = (): boolean =>
-    performance.now() < electedAtMs &&
+    performance.now() < electionDeadlineMs &&
     listFailures(results).some(({ id }) => id.startsWith('leases/'))
 
   let previousFingerprint = ''

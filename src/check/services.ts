@@ -1,3 +1,6 @@
+// Health check of kube-proxy, Services and DNS, tested from the nodes themselves. Unlike the test
+// pods, this covers every node, and it detects a failed kube-proxy whose old rules still work.
+
 import { nodes } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { NodeServices } from '../observe/live.js'
@@ -14,17 +17,18 @@ import {
   withNote,
 } from './check.js'
 
+/** `no-route`: untested, as the host has no default route. `off`: the add-on is disabled. */
 const isAcceptable = (result: string): boolean => ['ok', 'no-route', 'off'].includes(result)
 
 const inspectNode = (
   name: string,
   facts: NodeServices | undefined,
-  dnsPolicy: string | undefined,
+  dnsNetworkPolicy: string | undefined,
 ): Finding => {
   const { proxy, service, dns, error } = facts ?? {}
   if (!proxy || !service || !dns) return findingUnknown(name, error)
 
-  const mayBeBlockedByPolicy = dnsPolicy && isTimeoutMessage(dns)
+  const mayBeBlockedByPolicy = dnsNetworkPolicy && isTimeoutMessage(dns)
   const failures: string[] = []
   if (!isAcceptable(proxy)) failures.push(`kube-proxy ${proxy}`)
   if (!isAcceptable(service)) failures.push(`the Service kubernetes is not reached (${service})`)
@@ -39,23 +43,19 @@ const inspectNode = (
 
   return findingOk(
     name,
-    `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`,
+    `DNS was not tested from the nodes: the NetworkPolicy ${dnsNetworkPolicy} may forbid it`,
   )
 }
 
-/**
- * Tests Services from the nodes themselves. Unlike the test pods, this covers every node, and it
- * detects a failed kube-proxy whose old rules still work.
- */
 const servicesCheck = defineCheck({
   id: 'nodes/services',
   description: 'every node runs kube-proxy, and reaches a Service and DNS',
   needs: ['node-services'],
   after: ['nodes/ready', 'dns/replicas'],
-  evaluate: (cluster, _observed, { nodeServices = [], dnsPolicy }) => {
+  evaluate: (cluster, _observed, { nodeServices = [], dnsPolicy: dnsNetworkPolicy }) => {
     const findings = nodes(cluster).map(({ name }) => {
       const facts = nodeServices.find(({ node }) => node === name)
-      return inspectNode(name, facts, dnsPolicy)
+      return inspectNode(name, facts, dnsNetworkPolicy)
     })
 
     const disabledAddons: string[] = []

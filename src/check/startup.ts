@@ -1,3 +1,6 @@
+// Health checks that a machine would come back from a reboot as it runs now. The `boot` facts list
+// what would keep it from starting, the `stale` facts what runs differently from its files on disk.
+
 import type { Cluster } from '../model/cluster.js'
 import type { Live } from '../observe/live.js'
 import {
@@ -72,5 +75,4 @@ const upToDateCheck = defineCheck({
   },
 })
 
-/** Checks that a machine would come back from a reboot as it runs now. */
 export const startupChecks: readonly Check[] = [startupCheck, upToDateCheck]

@@ -1,3 +1,6 @@
+// Health checks for load balancers that choose the holder of the virtual IP by majority vote, as
+// Pacemaker does and keepalived does not.
+
 import { balancers, type Cluster } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
 import { decidesByMajority, getVipManager } from '../virtual-ip/managers.js'
@@ -133,7 +136,6 @@ const encryptedCheck = defineCheck({
   },
 })
 
-/** Checks for clusters whose balancers choose the holder of the virtual IP by majority vote. */
 export const majorityChecks: readonly Check[] = [
   quorumCheck,
   membersCheck,

@@ -1,3 +1,6 @@
+// Health checks of the virtual IP, and of the API endpoint whether or not it is a virtual IP. A
+// holder is a machine that currently has the address.
+
 import { endpointAddresses } from '../features/dual-stack/model.js'
 import { balancers, type Cluster, hasVirtualIp, isEndpointNameOnly } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
@@ -98,7 +101,7 @@ const secondaryAddressesCheck = defineCheck({
   },
 })
 
-/** Nobody notices a standby that does not work, until the holder fails. */
+/** Without this check, a broken standby would go unnoticed until the holder fails. */
 const standbyCheck = defineCheck({
   id: 'virtual-ip/standby',
   description: 'every balancer has or can take over the virtual IP',
@@ -139,7 +142,6 @@ const endpointCheck = defineCheck({
   },
 })
 
-/** Checks of the virtual IP, and of the API endpoint whether or not it is a virtual IP. */
 export const virtualIpChecks: readonly Check[] = [
   ...majorityChecks,
   singleHolderCheck,

@@ -1,3 +1,6 @@
+// Polls health checks until all of them pass at the same time. Facts are collected in named groups
+// (`Part`), such as `nodes` or `etcd`. A check `needs` some parts, and optionally `uses` others.
+
 import type { CheckResult } from '../model/check.js'
 import {
   buildPartContext,

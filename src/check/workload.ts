@@ -1,3 +1,6 @@
+// Health checks of the pod network as a workload sees it. They use the probe pod ("test pod" in
+// messages) that quorate runs on every worker.
+
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { Observed } from '../model/observed.js'
@@ -34,13 +37,13 @@ const selectProbedNodes = (
 
   const repelsProbe = ({ name, roles }: MachineSpec): boolean => {
     const node = observed.nodes.find((candidate) => candidate.name === name)
-    const isDedicated =
+    const isDedicatedControlPlane =
       !roles.includes('worker') &&
       node?.taints?.includes(controlPlaneTaint) &&
       observed.pods.length > 0 &&
       !hasPod(name)
 
-    return Boolean(node?.reserved || node?.fenced || isDedicated)
+    return Boolean(node?.reserved || node?.fenced || isDedicatedControlPlane)
   }
 
   const eligibleNodes = listProbedMachines(cluster)
@@ -93,7 +96,7 @@ const readyCheck = defineCheck({
 const evaluateConnections =
   (targetKind: ProbeResponse['targetKind'], problemName: ProblemName) =>
   (cluster: Cluster, observed: Observed, live: Live): Evaluation => {
-    const { probes, testPolicy } = live
+    const { probes, testPolicy: networkPolicy } = live
     if (!probes) return checkUnknown('the probe pods were not queried')
 
     const { names, note } = selectProbedNodes(cluster, observed, live)
@@ -106,7 +109,7 @@ const evaluateConnections =
       (probe) => probe.targetKind === targetKind && names.includes(probe.node),
     )
     const mayBeBlocked = ({ ok, detail }: ProbeResponse): boolean =>
-      !ok && testPolicy !== undefined && isTimeoutMessage(detail)
+      !ok && networkPolicy !== undefined && isTimeoutMessage(detail)
 
     const findings = names.map((name) => {
       const nodeResponses = responses.filter(({ node }) => node === name)
@@ -119,7 +122,7 @@ const evaluateConnections =
     if (responses.some(mayBeBlocked)) {
       return withNote(
         evaluateFindings(findings, problemName, 'not tested'),
-        `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
+        `test pods are not reached: the NetworkPolicy ${networkPolicy} may forbid it`,
       )
     }
 
@@ -136,7 +139,6 @@ const connectionCheckDefaults = {
   requires: [needsTestPods],
 } as const
 
-/** Checks the pod network as a workload sees it, from the probe pod that runs on every worker. */
 export const workloadChecks: readonly Check[] = [
   readyCheck,
   defineCheck({

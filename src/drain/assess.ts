@@ -1,3 +1,6 @@
+// Predicts the outcome of draining a node, without changing anything. A loss (the last replica, a
+// local volume, a pod without a controller) can be accepted with --accept-loss; an obstacle cannot.
+
 import { isReady } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
@@ -50,7 +53,8 @@ export const cordonReasons: Readonly<Record<DrainKind, string>> = {
 }
 
 /** Whether the same command makes the node schedulable again. */
-export const returnsToService = (how: DrainKind): boolean => how === 'reboot' || how === 'upgrade'
+export const returnsToService = (kind: DrainKind): boolean =>
+  kind === 'reboot' || kind === 'upgrade'
 
 /**
  * Add-ons that tolerate a restart by a new kubelet. Without this exception, a cluster with one
@@ -71,9 +75,9 @@ const restartableAddOns: readonly string[] = [
 export const assessWorkloads = (
   workloads: Workloads,
   node: string,
-  request: DrainIntent,
+  intent: DrainIntent,
 ): DrainAssessment => {
-  const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = request
+  const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = intent
   const isTemporary = returnsToService(kind)
   const stranded = findStrandedApplications(workloads, leaving, staying)
 
@@ -140,10 +144,10 @@ const toSchedulable = (node: Node): Node => {
 export const assessDrain = async (
   access: ApiAccess,
   node: string,
-  request: DrainIntent,
+  intent: DrainIntent,
 ): Promise<DrainAssessment> => {
   const workloads = await readCachedWorkloads(access)
-  const { kind } = request
+  const { kind } = intent
 
   const willBeUncordoned = (other: Node): boolean =>
     returnsToService(kind) &&
@@ -152,14 +156,14 @@ export const assessDrain = async (
   const nodes = workloads.nodes.map((other) =>
     willBeUncordoned(other) ? toSchedulable(other) : other,
   )
-  const assessment = assessWorkloads({ ...workloads, nodes }, node, request)
+  const assessment = assessWorkloads({ ...workloads, nodes }, node, intent)
 
   const podsToEvict = workloads.pods.filter(
     (pod) => pod.spec?.nodeName === node && isMovable(pod) && !assessment.kept.has(podName(pod)),
   )
-  const furtherLosses = await queryApiServer(access, (client) =>
+  const recreationLosses = await queryApiServer(access, (client) =>
     findRecreationLosses(client, podsToEvict),
   )
 
-  return { ...assessment, losses: [...assessment.losses, ...furtherLosses] }
+  return { ...assessment, losses: [...assessment.losses, ...recreationLosses] }
 }

@@ -42,7 +42,8 @@ const hasOwner = ({ metadata }: KubernetesObject): boolean =>
 
 /**
  * Operators such as Longhorn and CloudNativePG protect a pod with a budget that allows nothing, and
- * release the pod when they see that its node is cordoned. They own the budget or the pod.
+ * release the pod when its node is cordoned, so such a budget does not block a drain. They are
+ * recognised by owning the budget or the pod.
  */
 const isOperatorManaged = (pod: Pod, budget: Budget): boolean =>
   hasOwner(budget) ||

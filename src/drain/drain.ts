@@ -1,3 +1,7 @@
+// Drains a node, like `kubectl drain`. In addition, it first refuses a drain that would cost an
+// application its last replica or its data (a "loss", see assess.ts), paces the evictions, and
+// waits for volumes to detach. The entry point is `drainNode`.
+
 import { realClock } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
@@ -99,7 +103,7 @@ interface PodGroups {
   /** Replacement pods that were scheduled on the cordoned node. */
   returned: Pod[]
   /** Pods that still have to be evicted, or are terminating. */
-  moving: Pod[]
+  remaining: Pod[]
 }
 
 /**
@@ -157,11 +161,11 @@ const emptyNode = async (
   let lastProgress = { state: '', atMs: 0 }
 
   const groupPods = (pods: readonly Pod[]): PodGroups => {
-    const groups: PodGroups = { kept: [], returned: [], moving: [] }
+    const groups: PodGroups = { kept: [], returned: [], remaining: [] }
     for (const pod of pods.filter(isMovable)) {
       if (kept.has(podName(pod))) groups.kept.push(pod)
       else if (hasReturned(pod, initialUids, evictedPods)) groups.returned.push(pod)
-      else groups.moving.push(pod)
+      else groups.remaining.push(pod)
     }
 
     return groups
@@ -208,27 +212,27 @@ const emptyNode = async (
       listDisruptionBudgets(client),
     ])
     const groups = groupPods(pods)
-    const { moving } = groups
+    const remainingPods = groups.remaining
 
     const previousEvictionCount = evictedPods.size
-    const podsToEvict = moving.filter((pod) => !isPodTerminating(pod))
+    const podsToEvict = remainingPods.filter((pod) => !isPodTerminating(pod))
     const refusal = await evictAll(client, podsToEvict, budgets)
 
     // An unreachable kubelet confirms no termination, so there is nothing to wait for.
     if (isUnreachable && evictedPods.size === previousEvictionCount) {
-      const heldPods = moving.filter((pod) => !isReplacedAtOnce(pod))
+      const heldPods = remainingPods.filter((pod) => !isReplacedAtOnce(pod))
       return buildResult(evictedPods, groups, heldPods)
     }
 
-    total = Math.max(total, moving.length)
-    onProgress(total - moving.length, total)
+    total = Math.max(total, remainingPods.length)
+    onProgress(total - remainingPods.length, total)
 
-    if (moving.length > 0) {
-      const gracePeriodsMs = moving.map((pod) =>
+    if (remainingPods.length > 0) {
+      const gracePeriodsMs = remainingPods.map((pod) =>
         isPodTerminating(pod) ? getGracePeriodMs(pod) : 0,
       )
-      waitingFor = refusal ?? `${moving.map(podName).join(', ')} to end`
-      throwIfStalled(`${moving.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
+      waitingFor = refusal ?? `${remainingPods.map(podName).join(', ')} to end`
+      throwIfStalled(`${remainingPods.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
       return undefined
     }
 

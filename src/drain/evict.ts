@@ -45,6 +45,7 @@ export const evict = async (client: NodeClient, pod: Pod): Promise<string | unde
     },
   })
 
+  // 404: the pod is gone. 409: the UID precondition failed, so it was already replaced.
   if (status < 300 || status === 404 || status === 409) return undefined
 
   const text = body.toString('utf8')

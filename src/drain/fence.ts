@@ -1,3 +1,6 @@
+// Fences a node whose machine is powered off (Kubernetes: non-graceful node shutdown), so that its
+// pods and volumes are released for other nodes.
+
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
@@ -72,7 +75,8 @@ const waitForRelease = async (
   const isReleased = async (): Promise<true | undefined> => {
     const { pods, volumes } = await readMovableWorkloads(access, node)
 
-    // A new pod that tolerates every taint can be scheduled on the node. It has never run there.
+    // A new pod that tolerates every taint can be scheduled on the node. It has never run there, so
+    // only the original pods are awaited.
     const oldPods = pods.filter((pod) => initialUids.has(pod.metadata.uid))
     const remaining = [
       ...oldPods.map((pod) => `pod ${podName(pod)}`),

@@ -1,3 +1,7 @@
+// Predicts what a drain would cost: an application's last replica, a local volume, or a pod without
+// a controller. An application is the owner of a pod, such as a Deployment. `leaving` names the
+// nodes that are drained, `staying` those that the cluster will have.
+
 import { isReady } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
@@ -107,8 +111,8 @@ export const findStrandedApplications = (
 ): StrandedApplication[] => {
   const { nodes, volumes } = state
 
-  // Nothing is known about a node that has yet to join, except that it has none of the local
-  // volumes.
+  // Nothing is known about a node that has yet to join, so any pod without a local volume is
+  // assumed to fit there.
   const hasJoiningNode = staying.some(
     (name) => !nodes.some((node) => node.metadata.name === name && hasRegistered(node)),
   )

@@ -1,3 +1,5 @@
+// A simplified kube-scheduler, which predicts whether the pods of a drained node fit elsewhere.
+
 import { parseMilliValue } from '../base/quantity.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { cordonTaint, isCordoned, type Node } from './cordon.js'

@@ -61,7 +61,7 @@ const metadataOnly = { accept: 'application/json;as=PartialObjectMetadata;g=meta
 
 /**
  * Names a ConfigMap or Secret that a new pod needs and that does not exist. A running pod keeps its
- * copy.
+ * copy, so the problem would show only after an eviction.
  */
 export const findMissingReference = async (
   client: NodeClient,

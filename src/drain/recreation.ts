@@ -1,3 +1,6 @@
+// Tests, before a drain, whether the controllers could replace the evicted pods. It creates each
+// replacement in a server-side dry run, as the controller's service account.
+
 import { parseMilliValue } from '../base/quantity.js'
 import { parseApiError } from '../client/kubernetes-error.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
@@ -19,8 +22,8 @@ interface Controller extends KubernetesObject {
 }
 
 /**
- * The service accounts with which kube-controller-manager creates pods. Policies often depend on
- * the user.
+ * The service accounts with which kube-controller-manager creates pods. The dry run impersonates
+ * them, because admission policies often depend on the user.
  */
 const controllerServiceAccounts: Readonly<Record<string, string>> = {
   'apps/v1 ReplicaSet': 'replicaset-controller',
@@ -30,7 +33,7 @@ const controllerServiceAccounts: Readonly<Record<string, string>> = {
   'v1 ReplicationController': 'replication-controller',
 }
 
-/** An API server gives the webhooks of a request 34 s. */
+/** Longer than the 34 s that an API server gives the webhooks of a request. */
 const admissionTimeoutMs = 40_000
 const parallelControllers = 16
 

@@ -1,3 +1,6 @@
+// Keeps a drain from evicting replicas faster than they are replaced, for controllers without a
+// PodDisruptionBudget.
+
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { NodeClient } from './access.js'
 import { getControllerRef, type OwnerReference, type Pod } from './pods.js'
@@ -23,10 +26,8 @@ export const getReplicaOwner = (pod: Pod): OwnerReference | undefined => {
 }
 
 /**
- * Protects controllers with several replicas and without a disruption budget. Returns the reason
- * why another pod cannot be evicted now; undefined if it can. The next pod is evicted after the
- * previous one was replaced. A single replica can be evicted, but the last ready one of several
- * cannot.
+ * Returns the reason why another pod of the controller cannot be evicted now; undefined if it can.
+ * A single replica can be evicted, but the last ready one of several cannot.
  */
 export const describeMissingReplicas = async (
   client: NodeClient,

@@ -17,19 +17,23 @@ export const getPodRequests = (pod: Pod): ReadonlyMap<string, number> => {
   const cached = cache.get(pod)
   if (cached) return cached
 
+  // Each pod also takes one of the node's allocatable `pods`.
   const requests = new Map([['pods', 1000]])
 
   const addRequests = (
-    parts: readonly Pick<Container, 'resources'>[],
+    containers: readonly Pick<Container, 'resources'>[],
     combine: (a: number, b: number) => number,
   ): void => {
-    const quantities = parts.flatMap(({ resources }) => Object.entries(resources?.requests ?? {}))
+    const quantities = containers.flatMap(({ resources }) =>
+      Object.entries(resources?.requests ?? {}),
+    )
     for (const [name, quantity] of quantities) {
       requests.set(name, combine(requests.get(name) ?? 0, parseMilliValue(quantity)))
     }
   }
 
   addRequests(listLongRunningContainers(pod), (a, b) => a + b)
+  // The largest init container, or the pod-level request, counts if it exceeds that sum.
   addRequests([...(pod.spec?.initContainers ?? []), pod.spec ?? {}], Math.max)
   cache.set(pod, requests)
   return requests

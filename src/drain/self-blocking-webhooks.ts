@@ -1,3 +1,6 @@
+// Detects a deadlock before a drain: a pod is the only backend of an admission webhook that must
+// also admit the pod's replacement.
+
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { NodeClient } from './access.js'
 import { isPodTerminating, type Pod } from './pods.js'

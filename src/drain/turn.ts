@@ -1,3 +1,6 @@
+// Coordinates the drains of workers that reboot or upgrade in one batch. A node waits for its turn
+// if draining it now would take an application's last ready replica (a "loss").
+
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
@@ -23,11 +26,11 @@ const acceptedLossTimeoutMs = 120_000
 /**
  * The nodes that are down for a reboot or an upgrade, shared by all drains with the same access.
  */
-const absentNodesByAccess = new WeakMap<ApiAccess, Set<string>>()
+const maintenanceByAccess = new WeakMap<ApiAccess, Set<string>>()
 
 /** Marks the node as back in service, so that drains that wait for it can continue. */
 export const endTurn = (access: ApiAccess, node: string): void =>
-  void absentNodesByAccess.get(access)?.delete(node)
+  void maintenanceByAccess.get(access)?.delete(node)
 
 /** An application with a loss on this node, of which another replica is about to become ready. */
 const findStartingApplication = (
@@ -57,13 +60,13 @@ const findStartingApplication = (
 export const waitForTurn = (
   access: ApiAccess,
   node: string,
-  request: DrainIntent,
+  intent: DrainIntent,
   onWait: (waitingFor: string) => void,
 ): Promise<DrainAssessment> => {
-  const { kind, acceptLoss } = request
+  const { kind, acceptLoss } = intent
   const clock = access.clock ?? realClock
-  const absentNodes = absentNodesByAccess.get(access) ?? new Set<string>()
-  absentNodesByAccess.set(access, absentNodes)
+  const nodesInMaintenance = maintenanceByAccess.get(access) ?? new Set<string>()
+  maintenanceByAccess.set(access, nodesInMaintenance)
 
   let currentWait = { subject: '', sinceMs: 0 }
 
@@ -78,7 +81,7 @@ export const waitForTurn = (
   }
 
   const mustWait = (workloads: Workloads, assessment: DrainAssessment): boolean => {
-    const otherNodes = [...absentNodes].filter((name) => name !== node)
+    const otherNodes = [...nodesInMaintenance].filter((name) => name !== node)
     const application = findStartingApplication(workloads, node, assessment)
 
     const combinedLosses =
@@ -96,11 +99,11 @@ export const waitForTurn = (
   const attempt = async (): Promise<DrainAssessment | undefined> => {
     const workloads = await readWorkloads(access)
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
-    const assessment = assessWorkloads(workloads, node, request)
+    const assessment = assessWorkloads(workloads, node, intent)
     if (!returnsToService(kind)) return assessment
     if (mustWait(workloads, assessment)) return undefined
 
-    absentNodes.add(node)
+    nodesInMaintenance.add(node)
     return assessment
   }
 

@@ -49,7 +49,7 @@ const retryIntervalMs = 500
 /**
  * Repeats an attempt until it returns a value. A new member copies the whole store, and etcd
  * rejects a change while another one is in progress ("unhealthy cluster", "too many learner
- * members"), so errors count only at the end. Throws etcd-membership-unchanged after `getSectionTimeoutMs`.
+ * members"), so errors count only at the end. Throws etcd-membership-unchanged after `timeoutMs`.
  */
 export const retryEtcdOperation = <T>(
   { signal, clock }: EtcdAccess,

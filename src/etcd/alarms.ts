@@ -22,7 +22,8 @@ const findAlarmCause = async (
   { memberId, alarm }: EtcdAlarm,
 ): Promise<string | undefined> => {
   const member = list.members.find(({ id }) => id === memberId)
-  // etcd keeps the alarms of removed members, and rejects requests because of them.
+  // etcd keeps the alarms of removed members, and rejects requests because of them. They have no
+  // cause any more, so they can be disarmed.
   if (!member) return undefined
 
   const status = await queryMember(access, list, member, (client) =>

@@ -1,3 +1,6 @@
+// Parses and ranks the data that each etcd member has on disk, so that a recovery from quorum loss
+// can start from the best copy.
+
 import { decodeProtobufFields } from '../base/protobuf.js'
 import { discardError } from '../base/trace.js'
 

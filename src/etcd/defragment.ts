@@ -83,19 +83,25 @@ const requireQuorumAmongOthers = (
   voters: readonly Voter[],
   target: Voter,
 ): void => {
-  const members = voters.length
-  const healthy = voters.filter((voter) => voter !== target && isHealthyVoter(voter)).length
-  const quorum = quorumSize(members)
-  if (members <= 1 || healthy >= quorum) return
-  if (isHealthyPair(cluster, members, healthy)) return
+  const memberCount = voters.length
+  const healthyOtherCount = voters.filter(
+    (voter) => voter !== target && isHealthyVoter(voter),
+  ).length
+  const quorum = quorumSize(memberCount)
+  if (memberCount <= 1 || healthyOtherCount >= quorum) return
+  if (isHealthyPair(cluster, memberCount, healthyOtherCount)) return
 
   const machine = target.member.name
-  throw problemError('etcd-quorum-at-risk', { machine, healthy, members, quorum }, { machine })
+  throw problemError(
+    'etcd-quorum-at-risk',
+    { machine, healthy: healthyOtherCount, members: memberCount, quorum },
+    { machine },
+  )
 }
 
 /**
- * Defragmentation writes a second file. A member that cannot write its log because the disk is full
- * stops.
+ * Requires room for the second file that defragmentation writes, because a member stops if a full
+ * disk keeps it from writing its log.
  */
 const requireDiskSpace = async (
   access: EtcdAccess,

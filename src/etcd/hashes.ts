@@ -1,3 +1,5 @@
+// Hashes the key-value stores of etcd members (HashKV), to verify that they have the same data.
+
 import { until } from '../base/until.js'
 import type { MemberClient } from './access.js'
 import { readWholeStore } from './whole-store.js'

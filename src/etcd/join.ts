@@ -1,3 +1,6 @@
+// Joins a machine to a running etcd cluster as a learner; membership.ts promotes it later. The
+// commands on the machine, such as `begin_join`, are shell functions of guest/etcd/join.sh.
+
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { Fleet } from '../machine/fleet.js'

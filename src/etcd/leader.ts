@@ -20,7 +20,7 @@ const retryIntervalMs = 50
  * their log.
  */
 const rankSuccessors = (voters: readonly Voter[], leaderId: string): string[] => {
-  // Every member reports the alarms of all members.
+  // Every member reports the alarms of all members, so only its own are counted.
   const countAlarms = ({ member, status }: Voter): number =>
     status?.alarms.filter((alarm) => alarm.memberId === member.id).length ?? 0
 

@@ -1,3 +1,6 @@
+// Reads etcd's member list and the members' status, and matches members to the machines in the
+// cluster file.
+
 import { fallBackTo } from '../base/trace.js'
 import type { EtcdStatus } from '../client/etcd.js'
 import { etcdMachines, type MachineSpec } from '../model/cluster.js'

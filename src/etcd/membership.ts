@@ -1,3 +1,6 @@
+// Adds, promotes and removes etcd members. A "previous" member is one that quorate added, and whose
+// machine is no longer in the cluster file.
+
 import { EtcdError } from '../client/etcd-error.js'
 import type { MachineSpec } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
@@ -25,8 +28,8 @@ export interface Learner {
 }
 
 /**
- * This many attempts take longer than the 5 s after which etcd considers a restarted peer
- * connected.
+ * How often etcd may refuse a learner before dead previous members are removed. These attempts
+ * outlast the 5 s after which etcd considers a restarted peer connected.
  */
 const toleratedRefusals = 12
 

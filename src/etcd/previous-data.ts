@@ -1,3 +1,7 @@
+// When a machine rejoins etcd, its old data directory is set aside. If `quorate recover` rebuilt
+// the cluster without that machine, the directory may hold writes that the cluster lost. This file
+// detects that and builds the warning.
+
 import { describeError } from '../base/describe-error.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'

@@ -8,7 +8,7 @@ import { storeDeadlineMs } from './whole-store.js'
 
 const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
-/** etcd pauses after each thousand revisions that it deletes. */
+/** Allows extra time, because a compaction pauses after each thousand revisions that it deletes. */
 export const compactDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(bytes)
 
 /** Share of its quota above which a database counts as nearly full. */

@@ -1,3 +1,5 @@
+// Protects the quorum and avoids an election before an etcd member is stopped or restarted.
+
 import { until } from '../base/until.js'
 import { etcdMachines, getTopology, quorumSize } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
@@ -82,7 +84,7 @@ const waitForJoiningMembers = (access: EtcdAccess, machine: string): Promise<tru
 export const requireQuorumWithoutMember = async (
   access: ServingAccess,
   machine: string,
-  { returns = true } = {},
+  { returns: willRestart = true } = {},
 ): Promise<EtcdMemberFacts | undefined> => {
   const machines = etcdMachines(access.cluster)
   const spec = machines.find(({ name }) => name === machine)
@@ -103,15 +105,15 @@ export const requireQuorumWithoutMember = async (
     const voters = list && (await observeVoters(access, list))
     const otherVoters = (voters ?? []).filter((voter) => voter.member.id !== member?.id)
 
-    const healthy = otherVoters.filter(isHealthyVoter).length
-    const members = (voters ?? machines).length
-    const quorum = quorumSize(members)
-    lastCounts = { healthy, members, quorum }
+    const healthyOtherCount = otherVoters.filter(isHealthyVoter).length
+    const memberCount = (voters ?? machines).length
+    const quorum = quorumSize(memberCount)
+    lastCounts = { healthy: healthyOtherCount, members: memberCount, quorum }
 
     // A single member has no quorum to protect.
-    if (members === 1) return true
-    if (returns && isHealthyPair(access.cluster, members, healthy)) return true
-    return healthy >= quorum ? true : undefined
+    if (memberCount === 1) return true
+    if (willRestart && isHealthyPair(access.cluster, memberCount, healthyOtherCount)) return true
+    return healthyOtherCount >= quorum ? true : undefined
   }
 
   await until(

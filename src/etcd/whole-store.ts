@@ -1,3 +1,6 @@
+// Deadlines and limits for operations that read or write a whole etcd database (the "store"), such
+// as hashing or copying it. Their duration grows with its size.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CallOptions } from '../client/http.js'
 import type { Machine } from '../machine/machine.js'

@@ -1,3 +1,6 @@
+// Cleans up after an etcd restore, when the API objects date from the backup but the machines do
+// not.
+
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { nodePath } from '../drain/cordon.js'
@@ -87,15 +90,15 @@ const warnAboutAttachedVolumes = async (
 }
 
 /**
- * A kubelet would keep running pods that are not in the restored data (kubernetes issue 131115).
- * The control plane kubelets have just been restarted.
+ * Without a restart, a kubelet would keep running pods that are not in the restored data
+ * (kubernetes issue 131115). Control planes are skipped, because theirs have just been restarted.
  */
 const restartWorkerKubelets = async (
   { cluster, fleet }: StepContext,
-  absentMachines: readonly string[],
+  skippedMachines: readonly string[],
 ): Promise<void> => {
   const workers = nodes(cluster).filter(
-    (node) => !controlPlanes(cluster).includes(node) && !absentMachines.includes(node.name),
+    (node) => !controlPlanes(cluster).includes(node) && !skippedMachines.includes(node.name),
   )
 
   await Promise.all(
@@ -111,12 +114,12 @@ const restartWorkerKubelets = async (
  */
 export const reconcileAfterRestore = async (
   ctx: StepContext,
-  absentMachines: readonly string[] = [],
+  skippedMachines: readonly string[] = [],
 ): Promise<void> => {
   const client = await requireApi(ctx)
 
   await Promise.all([deleteStaleLeases(client), deleteBootstrapTokens(client)])
   await deleteRemovedNodes(ctx, client)
   await warnAboutAttachedVolumes(ctx, client)
-  await restartWorkerKubelets(ctx, absentMachines)
+  await restartWorkerKubelets(ctx, skippedMachines)
 }

@@ -1,3 +1,6 @@
+// Updates the operating system packages of a load balancer: the proxy (haproxy or nginx) and the
+// virtual IP manager (keepalived or Pacemaker).
+
 import { guestScript } from '../machine/guest-script.js'
 import { packageScript } from '../machine/package-script.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
@@ -29,7 +32,10 @@ export interface PackageUpdate {
   stale: boolean
 }
 
-/** Parses the output of guest/install/newer-packages.sh. */
+/**
+ * Parses the output of guest/install/newer-packages.sh: apt's `Inst` (would install) and `Conf`
+ * (would configure) lines, and the script's own `Restart` and `Stale` lines.
+ */
 export const parsePackageUpdate = (text: string): PackageUpdate => {
   const update: PackageUpdate = { packages: [], unfinished: [], stale: false }
 
@@ -115,16 +121,16 @@ const planHandover = async (
   const manager = findManager(ctx, machine)
   if (!manager) return { units: [] }
 
-  const needed = manager.needed(balancers(ctx.cluster).length)
-  const others = await listVipPeers(ctx, machine)
-  if (others.length >= needed) return { units: manager.units }
-  if (needed === 1) return { units: [] }
+  const requiredCount = manager.needed(balancers(ctx.cluster).length)
+  const runningPeers = await listVipPeers(ctx, machine)
+  if (runningPeers.length >= requiredCount) return { units: manager.units }
+  if (requiredCount === 1) return { units: [] }
 
   return {
     units: [],
     problem: problem(
       'update-needs-majority',
-      { manager: manager.title, needed, others: others.length },
+      { manager: manager.title, needed: requiredCount, others: runningPeers.length },
       { machine },
     ),
   }

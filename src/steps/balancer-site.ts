@@ -1,3 +1,7 @@
+// Adapts the step context to `VipContext`, through which a virtual IP manager (keepalived or
+// Pacemaker) reaches and changes the load balancers. A file's "record" is a copy of it as quorate
+// last wrote it, which reveals manual edits.
+
 import { fallBackTo } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -116,10 +120,6 @@ export const listReachableBalancers = async (
 export const listBalancerNames = ({ cluster }: StepContext): string[] =>
   balancers(cluster).map(({ name }) => name)
 
-/**
- * Creates the `Site` through which a virtual IP manager, such as keepalived, reaches and changes
- * the load balancers of this cluster.
- */
 export const createVipSite = (ctx: StepContext, { units }: VirtualIpManager): VipContext => {
   // Remembered so that an unreachable machine costs its timeout only once.
   const unreachableNames = new Set<string>()

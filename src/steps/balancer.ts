@@ -1,3 +1,6 @@
+// The steps that start and retire a machine's load balancer: a proxy (haproxy or nginx) and, with a
+// virtual IP, its manager (keepalived or Pacemaker). In `interrupts`, `entry` is the API endpoint.
+
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import { hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
@@ -119,6 +122,7 @@ export const startBalancer: StepWork = {
     const inService = manager !== undefined && (await ctx.inService())
     const isSwitchingManager = inService && (await findPreviousVipManagers(ctx)).length > 0
 
+    // A manager with its own `start` procedure is started further down, after the proxy.
     const managerUnits = manager?.units ?? []
     const deferredUnits = isSwitchingManager || manager?.changes.start ? managerUnits : []
     const units = listBalancerUnits(ctx.cluster, spec).filter(

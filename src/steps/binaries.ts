@@ -1,3 +1,6 @@
+// The steps that upload and install the bundle: the pinned binaries, images and packages of a
+// cluster. A marker file on each machine, the `bundle` stamp, says which bundle is installed.
+
 import { supportedArchitectures } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { digestsWithSameBuilds } from '../bundle/same-builds.js'
@@ -257,16 +260,9 @@ export const installBinaries: StepWork = {
       describeNewVersions(ctx, machine, facts) ||
       (isSameBuild ? 'no binary changes its version' : 'not installed yet')
 
-    return {
-      state: 'todo',
-      reason,
-      interrupts: listInterruptions(
-        ctx,
-        machine,
-        facts,
-        listReplacedBinaries(ctx, facts, isSameBuild),
-      ),
-    }
+    const replacedBinaries = listReplacedBinaries(ctx, facts, isSameBuild)
+    const interrupts = listInterruptions(ctx, machine, facts, replacedBinaries)
+    return { state: 'todo', reason, interrupts }
   },
   run: async (ctx, machine) => {
     const script = guestScript('install/install-binaries.sh', {

@@ -1,3 +1,6 @@
+// The steps that apply quorate's own Kubernetes objects and the network plugin. Each object is
+// first "reviewed": compared with its live and last applied versions, to find manual edits.
+
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isTransient } from '../client/kubernetes-error.js'
@@ -140,7 +143,8 @@ const findClusterFileField = (objectName: string, path: string): string | undefi
 export const buildClusterObjectSet = (ctx: StepContext): ObjectSet => ({
   record: { namespace: 'kube-system', name: 'quorate-written' },
   objects: listDesiredObjects(ctx),
-  // The Corefile of earlier versions depended only on the DNS domain, which cannot change.
+  // Stand-ins for a missing record. The Corefile of earlier quorate versions can be reconstructed,
+  // because it depended only on the DNS domain, which cannot change.
   assumed: [
     ...(ctx.adopted?.objects ?? []),
     ...corednsObjects({ ...ctx.cluster, dns: { replicas: ctx.cluster.dns.replicas } }).filter(
@@ -176,8 +180,8 @@ const findLosses = async (
 }
 
 /**
- * Applies kube-proxy, CoreDNS, the probe, and the roles that kubeadm would create. The step uses
- * server-side apply, so it is safe to repeat.
+ * Applies kube-proxy, CoreDNS, the probe pods, and the roles that kubeadm would create. The step
+ * uses server-side apply, so it is safe to repeat.
  */
 export const declareObjects: StepWork = {
   observe: (ctx) =>

@@ -32,8 +32,9 @@ export interface AdoptedState {
 }
 
 /**
- * Everything that a step can use. It is passed in, so that a plan with 500 fake machines runs the
- * same code.
+ * Everything that a step can use during one command (a "session"). It is passed in, so that tests
+ * can run the same code on fake machines. "In a plan" means a preview that changes nothing, and
+ * "keys" are the cluster's CAs and certificates.
  */
 export interface StepContext {
   cluster: Cluster

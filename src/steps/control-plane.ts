@@ -1,3 +1,7 @@
+// The steps that start and restart the static pods of a control plane. kubeadm generates their
+// manifests (its "outputs"), and a marker file, the `control-plane` stamp, holds the digest of the
+// configuration that they run with. The entry point is `startControlPlane`.
+
 import { sha256 } from '../base/sha256.js'
 import type { EtcdAccess } from '../etcd/access.js'
 import { findMachineMember, readMemberList } from '../etcd/members.js'
@@ -272,7 +276,7 @@ const observeControlPlane = async (
   return { state: 'todo', reason, interrupts: listInterruptions(ctx, machine), ...effects }
 }
 
-/** A kubeadm dry run takes a moment, and a session observes a step several times. */
+/** Cached, because a kubeadm dry run is slow, and one command observes a step several times. */
 const statusCache = new WeakMap<MachineFacts, StepStatus>()
 
 const startFirstTime = async (ctx: StepContext, machine: string): Promise<void> => {

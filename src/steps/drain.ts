@@ -1,3 +1,6 @@
+// The steps that drain and uncordon a node, for a kubelet upgrade and for `quorate machine drain`.
+// The drain itself is in src/drain.
+
 import { sha256 } from '../base/sha256.js'
 import { parseVersion } from '../config/versions.js'
 import { queryApiServer } from '../drain/access.js'

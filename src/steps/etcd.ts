@@ -1,3 +1,6 @@
+// The steps that initialise, start, promote and remove etcd members. A cluster is "in service" once
+// its API has responded; from then on, new members join instead of bootstrapping a cluster.
+
 import { sha256 } from '../base/sha256.js'
 import { retryEtcdOperation } from '../etcd/access.js'
 import { readDataClusterId } from '../etcd/cluster-id.js'

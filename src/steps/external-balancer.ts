@@ -7,11 +7,11 @@ import { apiServerPort } from '../render/endpoint.js'
 import type { StepContext } from './context.js'
 import type { StepWork } from './step.js'
 
-/** The user may have to configure the load balancer first. Later checks do not wait this long. */
+/** Long, because the user may have to configure the load balancer first. */
 const timeoutMs = 120_000
 const requestTimeoutMs = 3000
 
-/** Lists what the user's load balancer must do for quorate's predictions to apply. */
+/** Lists what the user's load balancer must do for quorate's outage predictions to apply. */
 export const listExternalBalancerRequirements = ({
   cluster,
   timing,

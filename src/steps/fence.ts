@@ -1,3 +1,6 @@
+// Fencing marks a failed machine's node as out of service, so that Kubernetes moves its pods and
+// volumes without the kubelet. That is safe only if the machine is really down.
+
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
@@ -64,7 +67,7 @@ export const fence = async (
   if (blocker) throw new ProblemError(blocker)
 
   if (power && (await power.isRunning(machine))) {
-    // Its etcd member may still vote.
+    // Its etcd member may still vote, so the others must have a quorum without it.
     if (getMachineByName(ctx.cluster.machines, machine).roles.includes('etcd')) {
       await requireQuorumWithoutMember(ctx, machine, { returns: false })
     }

@@ -1,3 +1,6 @@
+// Health gates are systemd units on a control plane that reject connections to etcd and the API
+// server while these cannot serve. They are unrelated to the gates between the steps of a plan.
+
 import { controlPlanes, getTopology, hasEtcdPod } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit, needsApiGate } from '../render/api-health-gate.js'
@@ -11,10 +14,6 @@ const permanentGates = [
   { unit: etcdChecksUnit, name: 'the check of the etcd members', isNeeded: needsEtcdChecks },
 ]
 
-/**
- * Lists the health gates of a control plane: systemd units that reject connections to etcd and the
- * API server while these cannot serve.
- */
 export const listHealthGateUnits = ({ cluster }: StepContext, machine: string): string[] => {
   const spec = controlPlanes(cluster).find(({ name }) => name === machine)
   if (!spec) return []

@@ -1,3 +1,7 @@
+// A temporary second haproxy, for a cluster that switches between a virtual IP and node-local
+// proxies. haproxy has one listening socket, on the virtual IP or on loopback, but during the
+// switch a load balancer that is also a node has clients on both.
+
 import { nodes } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiSocket } from '../render/api-socket.js'
@@ -9,11 +13,8 @@ import type { PreviousFile } from './edits/previous-files.js'
 const configPath = '/run/haproxy/interim.cfg'
 
 /**
- * Starts a temporary second haproxy that serves the local node until `retireBalancer` stops it.
- *
- * haproxy has one listening socket: on the virtual IP, or on loopback for its node. While a cluster
- * switches between the two, a load balancer that is also a node has clients on both. Without the
- * second haproxy, kube-proxy would keep outdated rules there, and a worker's kubelet would lose the
+ * Starts the temporary haproxy, which serves the local node until `retireBalancer` stops it.
+ * Without it, kube-proxy would keep outdated rules there, and a worker's kubelet would lose the
  * API.
  */
 export const startInterimProxy = async (ctx: StepContext, machine: string): Promise<void> => {

@@ -1,3 +1,6 @@
+// The step in which kubeadm uploads its own ConfigMaps (kubeadm-config, kubelet-config,
+// cluster-info) and roles. `kubeadm upgrade plan` and `kubeadm token create` need them.
+
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '../base/sha256.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -129,10 +132,6 @@ const uploadConfig = async (ctx: StepContext, machine: string): Promise<void> =>
   }
 }
 
-/**
- * Has kubeadm write its own ConfigMaps and roles to the cluster. `kubeadm upgrade plan` and
- * `kubeadm token create` need them.
- */
 export const uploadKubeadmConfig: StepWork = {
   observe: (ctx) =>
     observeThroughApi(ctx, async (client) => {

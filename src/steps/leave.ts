@@ -1,3 +1,6 @@
+// The steps that remove machines that are no longer in the cluster file: assess the drain, cordon,
+// drain, stop the services, remove the etcd member, and clean up. See `buildLeaveWork`.
+
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
@@ -45,7 +48,7 @@ export interface LeavingMachines {
   responds: (machine: string) => Promise<boolean>
   /** Whether a machine still has parts of the cluster. False if it does not respond. */
   hasClusterParts: (machine: string) => Promise<boolean>
-  /** The clusters that may be running, the last complete one first. */
+  /** The cluster configurations that may be in effect, the last completely applied one first. */
   running?: readonly Cluster[]
 }
 
@@ -65,7 +68,7 @@ const isReplaced = async (
   name: string,
 ): Promise<boolean> => {
   const successor = cluster.machines.find((machine) => machine.name === toMachineName(name))
-  // A lab has one machine of each name.
+  // A lab has one machine of each name, so the old and the new one never run together.
   if (!successor || fleet.isLab) return false
 
   const successorFacts = await facts(successor.name).catch(fallBackTo(undefined))
@@ -110,7 +113,10 @@ const findEtcdMember = async (ctx: StepContext, leaving: LeavingMachines, name: 
 }
 
 /** Tells the drain which nodes leave, and which workers stay to take their pods. */
-const readDeparture = async (ctx: StepContext, leaving: LeavingMachines): Promise<DrainIntent> => {
+const readDrainIntent = async (
+  ctx: StepContext,
+  leaving: LeavingMachines,
+): Promise<DrainIntent> => {
   const nodeMachines = nodes({ ...ctx.cluster, machines: [...leaving.machines] })
   const leavingNodes = await Promise.all(
     nodeMachines.map(({ name }) => findNode(ctx, leaving, name)),
@@ -202,13 +208,13 @@ interface CachedQueries {
    * running its pods and its load balancer beside the others.
    */
   blockIfRunning: (ctx: StepContext, name: string) => Promise<StepStatus | undefined>
-  /** Every leaving node needs the result, which takes one request for each of them. */
-  getDeparture: (ctx: StepContext) => Promise<DrainIntent>
+  /** Cached, because every leaving node needs it, and it takes one request for each of them. */
+  getDrainIntent: (ctx: StepContext) => Promise<DrainIntent>
 }
 
 const createCachedQueries = (leaving: LeavingMachines): CachedQueries => {
   const signsOfLife = new Map<string, Promise<string | undefined>>()
-  const departures = new WeakMap<StepContext, Promise<DrainIntent>>()
+  const drainIntents = new WeakMap<StepContext, Promise<DrainIntent>>()
 
   return {
     blockIfRunning: async (ctx, name) => {
@@ -229,10 +235,10 @@ const createCachedQueries = (leaving: LeavingMachines): CachedQueries => {
       const data = { address: machine.address, sign }
       return { state: 'blocked', problem: problem('left-machine-runs', data, { machine: name }) }
     },
-    getDeparture: (ctx) => {
-      const departure = departures.get(ctx) ?? readDeparture(ctx, leaving)
-      departures.set(ctx, departure)
-      return departure
+    getDrainIntent: (ctx) => {
+      const intent = drainIntents.get(ctx) ?? readDrainIntent(ctx, leaving)
+      drainIntents.set(ctx, intent)
+      return intent
     },
   }
 }
@@ -244,7 +250,11 @@ const buildObstaclesWork = (leaving: LeavingMachines, queries: CachedQueries): S
     const blockedStatus = await queries.blockIfRunning(ctx, name)
     if (blockedStatus) return blockedStatus
 
-    const assessment = await assessDrain(ctx, toMachineName(name), await queries.getDeparture(ctx))
+    const assessment = await assessDrain(
+      ctx,
+      toMachineName(name),
+      await queries.getDrainIntent(ctx),
+    )
     const { losses, obstacles } = await findRemainingRisks(leaving, name, assessment)
     if (obstacles[0]) return { state: 'blocked', problem: obstacles[0], losses }
     if (losses.length === 0) return done
@@ -256,7 +266,7 @@ const buildObstaclesWork = (leaving: LeavingMachines, queries: CachedQueries): S
     const assessment = assessWorkloads(
       workloads,
       toMachineName(name),
-      await queries.getDeparture(ctx),
+      await queries.getDrainIntent(ctx),
     )
 
     requireDrainable(await findRemainingRisks(leaving, name, assessment), ctx.acceptLoss)
@@ -283,7 +293,12 @@ const buildDrainWork = (leaving: LeavingMachines, queries: CachedQueries): StepW
     return { ...removedFromFile, interrupts: ['pods'] }
   },
   run: async (ctx, name) => {
-    await movePods(ctx, toMachineName(name), `leave/drain/${name}`, await queries.getDeparture(ctx))
+    await movePods(
+      ctx,
+      toMachineName(name),
+      `leave/drain/${name}`,
+      await queries.getDrainIntent(ctx),
+    )
   },
 })
 

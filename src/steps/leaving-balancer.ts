@@ -1,3 +1,6 @@
+// Takes a load balancer that is being removed out of the virtual IP election of its manager
+// (keepalived or Pacemaker).
+
 import type { Fleet } from '../machine/fleet.js'
 import {
   balancers,
@@ -14,6 +17,7 @@ import { createVipSite, toVipHost } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { findTooFewBalancersProblem } from './virtual-ip.js'
 
+/** The fields of `LeavingMachines` (leave.ts) that are needed here. */
 interface MachineRemoval {
   machines: readonly MachineSpec[]
   fleet: Fleet
@@ -69,17 +73,17 @@ export const leaveVipManagers = async (
   const { machines, fleet, responds } = removal
 
   for (const manager of await listJoinedManagers(ctx, removal, name)) {
-    const site = createVipSite(ctx, manager)
+    const vipContext = createVipSite(ctx, manager)
 
     const hostAt = async (address: string): Promise<Host | undefined> => {
       const leavingMachine = machines.find((machine) => machine.address === address)
-      if (!leavingMachine) return site.hostAt(address)
+      if (!leavingMachine) return vipContext.hostAt(address)
       return (await responds(leavingMachine.name))
         ? toVipHost(fleet.machine(leavingMachine.name))
         : undefined
     }
 
-    await manager.changes.leave?.({ ...site, hostAt }, toVipHost(fleet.machine(name)))
+    await manager.changes.leave?.({ ...vipContext, hostAt }, toVipHost(fleet.machine(name)))
     for (const balancer of balancers(ctx.cluster)) ctx.forget(balancer.name)
   }
 }

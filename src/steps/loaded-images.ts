@@ -29,7 +29,7 @@ export const buildImageStoreAccess = (
         ),
 })
 
-/** On a machine that has just booted, containerd is about to lock its store. */
+/** Waits for containerd on a machine that has just booted, as it is about to lock its store. */
 const waitForContainerdScript = '! systemctl is-enabled -q containerd || systemctl start containerd'
 
 /**

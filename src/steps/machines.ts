@@ -1,3 +1,7 @@
+// Two steps that run on every machine. `reachMachine` verifies that quorate can and may change it.
+// `configureMachine` writes its files, and "notifies" (restarts or reloads) the systemd units that
+// read them. A file's "record" is a copy as last written, which reveals manual edits.
+
 import { sha256 } from '../base/sha256.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { controlPlanes } from '../model/cluster.js'
@@ -68,8 +72,8 @@ import { waitForNode } from './wait-for-node.js'
 const minLabDiskMiB = 4096
 
 /**
- * How far a machine's clock may run ahead. Beyond that, a certificate that this computer does not
- * renew yet could expire there before the machine renews its own.
+ * How far a machine's clock may run ahead. Beyond that, a certificate could expire on the machine
+ * before either quorate or the machine renews it.
  */
 const maxClockLeadMs = lifetimes.renewMs - lifetimes.selfRenewMs
 
@@ -183,8 +187,8 @@ const planUnitActions = (
 
 /**
  * The services that configuring the machine interrupts. A kubelet or containerd with a wrong
- * configuration or CA takes its node down, so these never change on all nodes at once. Only the
- * kubelet's own certificates do.
+ * configuration or CA takes its node down, so such a change counts as an interruption and never
+ * reaches all nodes at once. New certificates for the kubelet itself do not count.
  */
 const listInterruptions = (
   ctx: StepContext,

@@ -1,3 +1,5 @@
+// Runs a drain (src/drain) as part of a step, and reports its progress and warnings as events.
+
 import { assessDrain, type DrainIntent } from '../drain/assess.js'
 import { terminateDaemonPods } from '../drain/daemon-pods.js'
 import { type DrainOptions, type DrainResult, drainNode } from '../drain/drain.js'
@@ -24,11 +26,11 @@ export const warnAbout = (
 export const withDrainLosses = async (
   ctx: StepContext,
   node: string,
-  departure: DrainIntent,
+  intent: DrainIntent,
   status: StepStatus,
 ): Promise<StepStatus> => {
   const { losses, obstacles } = await assessDrain(ctx, node, {
-    ...departure,
+    ...intent,
     acceptLoss: ctx.acceptLoss,
   })
   const [problem] = obstacles

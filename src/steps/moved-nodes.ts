@@ -1,3 +1,6 @@
+// Recreates Nodes whose pod subnet has to change ("move"), because `spec.podCIDR` is immutable.
+// With the `routed` network plugin, a node's subnet is derived from its machine's address.
+
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
@@ -102,9 +105,9 @@ const finishMove = async (ctx: StepContext, replacement: Node): Promise<void> =>
 }
 
 /**
- * Recreates each Node whose pod subnet has moved, because Kubernetes cannot change that field.
- * Subnets are derived from machine addresses, so they cannot overlap. The user's settings stay, and
- * so do the pods, which refer to their node by name.
+ * Recreates each Node whose pod subnet has moved. The new subnets cannot overlap, because the
+ * addresses differ. The user's settings stay, and so do the pods, which refer to their node by
+ * name.
  */
 export const replaceMovedNodes = async (
   ctx: StepContext,

@@ -1,3 +1,6 @@
+// Predicts which applications lose pods because of new taints, labels or a lower maxPods on their
+// nodes. The user must allow such a "loss" with --accept-loss.
+
 import type { NodeClient } from '../drain/access.js'
 import type { Node, Taint } from '../drain/cordon.js'
 import {
@@ -169,10 +172,6 @@ const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] 
   return [...losses.values()]
 }
 
-/**
- * Predicts which applications lose pods because of new taints, labels or kubelet settings on their
- * nodes.
- */
 export const findNodeSettingLosses = async (
   client: NodeClient,
   cluster: Cluster,

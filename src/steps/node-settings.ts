@@ -1,3 +1,6 @@
+// Uses a Node's managedFields to tell quorate's labels and annotations from those of users, so that
+// a replacement host inherits the users' settings.
+
 import { fieldManager } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Node } from '../drain/cordon.js'

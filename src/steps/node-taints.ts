@@ -9,8 +9,8 @@ import {
 import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'
 
 /**
- * Lists the taints that quorate has added from the cluster file. The API server records only one
- * manager for all taints of a node.
+ * This annotation lists the taints that quorate has added from the cluster file. managedFields
+ * cannot show that, because it records only one manager for all taints of a node.
  */
 export const taintsAnnotation = 'quorate.dev/taints'
 

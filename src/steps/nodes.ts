@@ -1,3 +1,6 @@
+// The step that "declares" the Node objects: it sets their labels, taints and pod subnets from the
+// cluster file with server-side apply. The entry point is `declareNodes`.
+
 import { mapWithConcurrency } from '../base/concurrency.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'

@@ -1,3 +1,6 @@
+// Restarts or reloads ("notifies") systemd units after their files have changed, waits until they
+// are healthy, and rolls the files back if they are not.
+
 import { describeError } from '../base/describe-error.js'
 import { prepareToStopMember } from '../etcd/stop.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -32,16 +35,20 @@ const daemons = [
   'etcd.service',
 ]
 
+/** Lists the unit's worker processes, waits until it is healthy, or prints its log. */
 const queryUnit = (
   target: Machine,
   unit: string,
   command: 'workers' | 'await' | 'log',
-  previousWorkers = '',
+  previousWorkerProcesses = '',
 ): Promise<CommandResult> =>
-  target.sh(guestScript('edits/unit-health.sh', { unit, verb: command, before: previousWorkers }), {
-    timeoutMs: 180_000,
-    allowFailure: command !== 'await',
-  })
+  target.sh(
+    guestScript('edits/unit-health.sh', { unit, verb: command, before: previousWorkerProcesses }),
+    {
+      timeoutMs: 180_000,
+      allowFailure: command !== 'await',
+    },
+  )
 
 /** The last lines of the log of a unit, without secrets. */
 export const readUnitLog = async (target: Machine, unit: string): Promise<string> => {
@@ -61,13 +68,13 @@ const notifyAndWait = async (
 ): Promise<string | undefined> => {
   const replacesWorkers =
     action === 'reload' && (unit === 'haproxy.service' || unit === 'nginx.service')
-  const previousWorkers = replacesWorkers
+  const previousWorkerProcesses = replacesWorkers
     ? (await queryUnit(target, unit, 'workers')).stdout.trim()
     : ''
 
   try {
     await notify()
-    if (daemons.includes(unit)) await queryUnit(target, unit, 'await', previousWorkers)
+    if (daemons.includes(unit)) await queryUnit(target, unit, 'await', previousWorkerProcesses)
     return undefined
   } catch (error) {
     const unitFailureCodes: string[] = [
@@ -125,18 +132,18 @@ const toRollbackActions = (
 
 /**
  * Restarts or reloads the units in sequence. If a unit does not become healthy with its new files,
- * restores the `previous` files and throws configuration-taken-back or take-back-failed. With
+ * restores the `previousFiles` and throws configuration-taken-back or take-back-failed. With
  * `isResuming`, an interrupted run may already have notified any of the units.
  */
 export const notifyUnits = async (
   ctx: StepContext,
   machine: string,
   actions: ReadonlyMap<string, UnitAction>,
-  previous: readonly PreviousFile[],
+  previousFiles: readonly PreviousFile[],
   isResuming = false,
 ): Promise<void> => {
   const target = ctx.fleet.machine(machine)
-  const hasNewFiles = (unit: string): boolean => previous.some((file) => file.unit === unit)
+  const hasNewFiles = (unit: string): boolean => previousFiles.some((file) => file.unit === unit)
   const queue = [...actions]
 
   for (const [i, [unit, action]] of queue.entries()) {
@@ -155,12 +162,12 @@ export const notifyUnits = async (
     const attemptedActions = isResuming ? queue : queue.slice(0, i + 1)
     const affectedActions = attemptedActions.filter(([name]) => hasNewFiles(name))
     const rollbackActions = toRollbackActions(affectedActions, unit)
-    const failures = await rollBackUnitFiles(target, previous, rollbackActions).catch((error) => [
-      describeError(error),
-    ])
+    const failures = await rollBackUnitFiles(target, previousFiles, rollbackActions).catch(
+      (error) => [describeError(error)],
+    )
     ctx.forget(machine)
 
-    const data = { unit, reason, log, files: previous.map(({ path }) => path).join(', ') }
+    const data = { unit, reason, log, files: previousFiles.map(({ path }) => path).join(', ') }
     if (failures.length > 0) {
       throw problemError(
         'take-back-failed',
@@ -188,8 +195,8 @@ export const notifyPendingUnits = async (ctx: StepContext, machine: string): Pro
 
   const target = ctx.fleet.machine(machine)
   const actions = await readPendingUnits(target, facts)
-  const previous = await readPreviousFiles(target)
+  const previousFiles = await readPreviousFiles(target)
 
-  await notifyUnits(ctx, machine, actions, previous, true)
+  await notifyUnits(ctx, machine, actions, previousFiles, true)
   await target.sh(clearPendingUnitsScript)
 }

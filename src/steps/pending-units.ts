@@ -1,3 +1,6 @@
+// Tracks the systemd units that still have to be restarted or reloaded ("notified") after their
+// files have changed.
+
 import { prepareToStopMember } from '../etcd/stop.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -85,7 +88,7 @@ export const notifyUnit = async (
   await signalUnit(ctx, machine, unit, action)
 }
 
-/** Like `notifyUnit`, but does not prepare the other etcd members. */
+/** Like `notifyUnit`, but without the quorum check and the leadership transfer for etcd. */
 export const signalUnit = async (
   ctx: StepContext,
   machine: string,

@@ -1,3 +1,6 @@
+// Manages a machine's image pull settings: containerd's registry files and the HTTP proxy. A file
+// with passwords is managed as a template; `filled` is its rendered copy, which has the passwords.
+
 import { sha256 } from '../base/sha256.js'
 import { guestScript } from '../machine/guest-script.js'
 import { nodes } from '../model/cluster.js'

@@ -1,3 +1,6 @@
+// The step that reboots one machine: drain it, hand over the etcd leadership, reboot, wait for the
+// kubelet and kube-proxy, and uncordon. The entry point is `buildRebootWork`.
+
 import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
 import { type RetryOptions, until } from '../base/until.js'
@@ -30,6 +33,7 @@ const nodeReadyTimeoutMs = 180_000
 const servicesTimeoutMs = 90_000
 const daemonSetsTimeoutMs = 180_000
 
+/** The exit code with which guest/steps/reboot.sh reports that the reboot was refused. */
 const refusedExitCode = 75
 
 export interface RebootTargets {

@@ -1,3 +1,5 @@
+// The step that revives a cluster whose API is down because its certificates have expired.
+
 import { X509Certificate } from 'node:crypto'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -40,7 +42,7 @@ const findInvalidCertificates = async (
 
 const withoutExtension = (path: string): string => path.replace(/\.(crt|key)$/, '')
 
-/** Components read these CAs only at startup. */
+/** Components read these CAs only at startup, so replacing one needs a restart. */
 const isCa = ({ path }: CertificateFile): boolean => path.endsWith('/ca.crt')
 
 /** Also matches kubeconfigs and the CA files of a load balancer. */

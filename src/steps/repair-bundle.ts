@@ -1,3 +1,7 @@
+// Extends the upload and install steps of binaries.ts, so that they also restore deleted binaries
+// and images. The bundle is the set of binaries, images and packages that quorate installs. Its
+// "pins" are their locked versions, and a `BundlePart` is the subset that a machine's roles need.
+
 import { basename } from 'node:path'
 import { getDesiredBundleSpec } from '../bundle/bundle-spec.js'
 import { listInstalledBinaryPaths, readPins, selectPins } from '../bundle/pins.js'
@@ -76,18 +80,18 @@ const listDeletedImages = async (ctx: StepContext, facts: MachineFacts): Promise
     .filter((reference) => !storedImages.includes(reference))
 }
 
-const listDeletedParts = async (ctx: StepContext, machine: string): Promise<string[]> => {
+const listDeletedArtifacts = async (ctx: StepContext, machine: string): Promise<string[]> => {
   const facts = await ctx.facts(machine)
   return [...listDeletedBinaries(ctx, facts), ...(await listDeletedImages(ctx, facts))]
 }
 
 /** Like `uploadBinaries`, and also uploads the binaries and images that somebody has deleted. */
-const uploadParts: StepWork = {
+const uploadWithRepair: StepWork = {
   observe: async (ctx, machine) => {
     const status = await uploadBinaries.observe(ctx, machine)
     if (status.state !== 'done') return status
 
-    const deletedNames = await listDeletedParts(ctx, machine)
+    const deletedNames = await listDeletedArtifacts(ctx, machine)
     if (deletedNames.length === 0) return status
 
     return { state: 'todo', reason: `missing: ${deletedNames.join(', ')}` }
@@ -117,7 +121,7 @@ const uploadParts: StepWork = {
   },
 }
 
-export const uploadBundle = withVipManagerGuard(uploadParts)
+export const uploadBundle = withVipManagerGuard(uploadWithRepair)
 
 /** A service that kept running after its binary was deleted restarts when it is reinstalled. */
 const listReinstallInterruptions = (

@@ -1,8 +1,6 @@
-/**
- * With a user-provided network plugin, Kubernetes gives each node the next free pod subnet. After a
- * restore, a node that is not in the backup could get a subnet that matches neither its bridge nor
- * the other nodes' routes, and its pods would lose their network.
- */
+// Preserves the nodes' pod subnets across a restore. With a user-provided network plugin,
+// Kubernetes gives each node the next free subnet. A node that is not in the backup could get one
+// that matches neither its bridge nor the other nodes' routes, so its pods would lose the network.
 
 import { describeError } from '../base/describe-error.js'
 import { queryApiServer } from '../drain/access.js'
@@ -54,10 +52,10 @@ export const savePodSubnets = async (ctx: StepContext, machine: string): Promise
  */
 export const restorePodSubnets = async (
   ctx: StepContext,
-  absentMachines: readonly string[],
+  skippedMachines: readonly string[],
 ): Promise<void> => {
   const { cluster, fleet } = ctx
-  const etcdMachine = etcdMachines(cluster).find(({ name }) => !absentMachines.includes(name))
+  const etcdMachine = etcdMachines(cluster).find(({ name }) => !skippedMachines.includes(name))
   if (!etcdMachine || cluster.network.plugin.kind === 'routed') return
 
   const text = await fleet.machine(etcdMachine.name).read(subnetsPath)

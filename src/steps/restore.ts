@@ -1,3 +1,7 @@
+// The steps of `quorate restore`. `buildRestoreWork` uploads the etcd snapshot, stops the control
+// plane and replaces its data. The usual steps then start the cluster, and `buildAfterRestoreWork`
+// brings etcd and the nodes in line with the restored data.
+
 import { stat } from 'node:fs/promises'
 import { storeDeadlineMs } from '../etcd/whole-store.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -19,15 +23,22 @@ export interface RestoredData {
   sha256: string
   /** ID of this restore, used in directory names. */
   id: string
-  /** Number that is added to the revision of the snapshot. */
+  /** The revision bump: a number that is added to the revision of the snapshot. */
   raise: number
-  /** The control plane files that API server flags refer to. */
+  /**
+   * The control plane files that API server flags refer to, such as an encryption configuration. An
+   * existing file is overwritten only if `replaces` is set.
+   */
   files: readonly { path: string; content: string; replaces: boolean }[]
 }
 
 /**
- * Called before the first machine stops (`stop`), when every machine has the data of the backup
- * (`begin`), when the new cluster serves (`follow`), and when its nodes use its data.
+ * Records how far a restore has come, so that an interrupted one can resume:
+ *
+ * - `stop`: the first machine is about to stop its control plane.
+ * - `begin`: every machine has the backup's data, so the cluster can start.
+ * - `follow`: the restored API responds, but the nodes still act on the previous data.
+ * - `done`: the nodes use the restored data.
  */
 export type OnRestoreStage = (stage: 'stop' | 'begin' | 'follow' | 'done') => Promise<void>
 
@@ -74,19 +85,19 @@ export const buildRestoreWork = (
 const uploadSnapshot = async (
   ctx: StepContext,
   machine: string,
-  snapshot: string,
+  snapshotPath: string,
 ): Promise<void> => {
   const { fleet, emit, signal } = ctx
   const step = `restore/upload/${machine}`
-  const { size: total } = await stat(snapshot)
+  const { size: total } = await stat(snapshotPath)
   const onProgress = (done: number): void =>
     emit({ type: 'step.progress', step, machine, done, total, unit: 'bytes' })
 
   const target = fleet.machine(machine)
-  await requireDiskSpace(target, snapshot)
+  await requireDiskSpace(target, snapshotPath)
   await savePodSubnets(ctx, machine)
 
-  await target.upload(snapshot, `${restoreStaging}/incoming.db`, {
+  await target.upload(snapshotPath, `${restoreStaging}/incoming.db`, {
     mode: 0o600,
     onProgress,
     ...(signal ? { signal } : {}),
@@ -96,16 +107,17 @@ const uploadSnapshot = async (
 const readSizeMiB = async (path: string): Promise<number> =>
   Math.ceil((await stat(path)).size / 1024 ** 2)
 
-/** Throws machine-disk-too-small while the cluster still serves. */
-const requireDiskSpace = async (machine: Machine, snapshot: string): Promise<void> => {
+/** Throws machine-disk-too-small. Runs before anything stops, so a refusal causes no outage. */
+const requireDiskSpace = async (machine: Machine, snapshotPath: string): Promise<void> => {
   const parameters = {
     staging: restoreStaging,
     data_dir: etcdDataDir,
-    mib: await readSizeMiB(snapshot),
+    mib: await readSizeMiB(snapshotPath),
   }
   const { stdout } = await machine.sh(guestScript('etcd/room.sh', parameters), {
     timeoutMs: 30_000,
   })
+  // The script prints these numbers only if there is too little space.
   const [freeMiB, needMiB] = stdout.trim().split(' ').map(Number)
   if (freeMiB !== undefined && needMiB !== undefined) {
     throw problemError(
@@ -119,13 +131,13 @@ const requireDiskSpace = async (machine: Machine, snapshot: string): Promise<voi
 const stopAndReplaceData = async (
   ctx: StepContext,
   machine: string,
-  { path, sha256, id, raise, files }: RestoredData,
+  { path, sha256, id, raise: revisionBump, files }: RestoredData,
 ): Promise<void> => {
   const parameters = {
     staging: restoreStaging,
     digest: sha256,
     id,
-    raise,
+    raise: revisionBump,
     data_dir: etcdDataDir,
     aside: `before-restore-${id}`,
     stamp: memberStamp,
@@ -169,11 +181,11 @@ const writeFlagFiles = async (
 
 /**
  * The steps that run once the restored cluster has started, for `postRestoreStages` in
- * plan/restore-phases.ts. They skip `absentMachines`.
+ * plan/restore-phases.ts. They skip `skippedMachines`.
  */
 export const buildAfterRestoreWork = (
   onStage: OnRestoreStage,
-  absentMachines: readonly string[] = [],
+  skippedMachines: readonly string[] = [],
 ): Record<string, StepWork> => ({
   'restore/alarms': {
     observe: async () => ({ state: 'todo', reason: 'a backup contains the alarms of its time' }),
@@ -182,14 +194,14 @@ export const buildAfterRestoreWork = (
   'restore/serve': {
     observe: async () => ({ state: 'todo', reason: 'the restored cluster was just started' }),
     run: async (ctx) => {
-      await restorePodSubnets(ctx, absentMachines)
+      await restorePodSubnets(ctx, skippedMachines)
       await onStage('follow')
     },
   },
   'restore/follow': {
     observe: async () => ({ state: 'todo', reason: 'nodes still use the previous data' }),
     run: async (ctx) => {
-      await reconcileAfterRestore(ctx, absentMachines)
+      await reconcileAfterRestore(ctx, skippedMachines)
       const removals = etcdMachines(ctx.cluster).map(({ name }) =>
         ctx.fleet.machine(name).exec(['rm', '-rf', restoreStaging]),
       )

@@ -1,3 +1,6 @@
+// Detects that a machine is still running although SSH fails, so that it is not fenced or removed
+// as if it were dead.
+
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
@@ -12,8 +15,8 @@ interface Lease extends KubernetesObject {
 }
 
 /**
- * Watches a node's lease for a renewal. The kubelet renews it after a quarter of its duration
- * (kubelet: nodeLeaseRenewIntervalFraction).
+ * Watches a node's Lease for a renewal, for half of its duration. A running kubelet renews it after
+ * a quarter (kubelet: nodeLeaseRenewIntervalFraction).
  */
 export const isRenewingLease = async (ctx: StepContext, node: string): Promise<boolean> => {
   const path = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`

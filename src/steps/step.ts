@@ -13,12 +13,15 @@ type StepState =
 
 /** A unit of work. `observe` always runs first, so a step can be repeated, even after a crash. */
 export interface Step {
+  /** The phase, and the machine if there is one, such as `balancer/start/lb-1`. */
   id: string
+  /** The group of phases under which the step is shown. */
   stage: string
   title: string
   machine?: string
   /** The IDs of the steps that must finish first. */
   needs: readonly string[]
+  /** Steps in the same lane never run at the same time, except in the lane `any`. */
   lane: Lane
   risk: Risk
   /** The step changes nothing and only waits for the result of others. */

@@ -1,3 +1,7 @@
+// The systemd units that quorate manages, and what restarting each one interrupts (`entry` is the
+// API endpoint). `managers` are the virtual IP managers, keepalived and Pacemaker. `facts.written`
+// lists the load balancer configuration files that carry quorate's mark.
+
 import { metricsUnits } from '../features/metrics/render/services.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'

@@ -1,3 +1,6 @@
+// The step that validates an external etcd, which the user operates, before any change: it must be
+// reachable, recent enough, free of alarms, and one cluster with a quorum.
+
 import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { TransportError } from '../client/transport.js'
@@ -143,7 +146,6 @@ const validateUserEtcd = async (
   return { state: 'todo', reason: `no response from ${descriptions.join(', ')}` }
 }
 
-/** Checks the user's own etcd before any change. */
 export const checkUserEtcd: StepWork = {
   observe: async (ctx) =>
     ctx.etcd.length === 0

@@ -1,3 +1,6 @@
+// Keeps quorate from reconfiguring a virtual IP manager, such as Pacemaker, that the user already
+// runs for another purpose. One that runs only because its package started it is stopped.
+
 import { guestScript } from '../machine/guest-script.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'

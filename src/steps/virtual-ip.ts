@@ -1,3 +1,7 @@
+// The steps that change the virtual IP setup across all load balancers. The manager (keepalived or
+// Pacemaker) implements each change; src/virtual-ip/changes.ts documents the operations. In
+// `interrupts`, `entry` is the API endpoint.
+
 import { balancers } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
 import type { Task } from '../virtual-ip/changes.js'
@@ -13,7 +17,7 @@ import type { StepContext } from './context.js'
 import { collectEffects } from './edits/compare.js'
 import type { StepStatus, StepWork } from './step.js'
 
-const forgetBalancers = (ctx: StepContext): void => {
+const invalidateBalancerFacts = (ctx: StepContext): void => {
   for (const name of [...listBalancerNames(ctx), ...ctx.previousBalancers]) ctx.forget(name)
 }
 
@@ -23,7 +27,7 @@ const toStepStatus = (tasks: readonly (Task | undefined)[]): StepStatus => {
 }
 
 const runTasks = async (ctx: StepContext, tasks: readonly (Task | undefined)[]): Promise<void> => {
-  for (const task of tasks) await task?.run().finally(() => forgetBalancers(ctx))
+  for (const task of tasks) await task?.run().finally(() => invalidateBalancerFacts(ctx))
 }
 
 const findManagersOnMachines = async (
@@ -42,11 +46,15 @@ export const findPreviousVipManagers = async (ctx: StepContext): Promise<Virtual
 
 /** The problem that keeps balancers from leaving, if fewer would stay than the manager needs. */
 export const findTooFewBalancersProblem = (
-  { title, changes: { leastStaying: least } }: VirtualIpManager,
-  staying: number,
+  { title, changes: { leastStaying: minimumCount } }: VirtualIpManager,
+  stayingCount: number,
 ): Problem | undefined =>
-  staying < least
-    ? problem('too-few-balancers-stay', { manager: title, staying, least })
+  stayingCount < minimumCount
+    ? problem('too-few-balancers-stay', {
+        manager: title,
+        staying: stayingCount,
+        least: minimumCount,
+      })
     : undefined
 
 const planIntroduction = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
@@ -94,21 +102,24 @@ export const releaseVirtualIp: StepWork = {
 /** Switches managers. The new one acquires the virtual IP before the previous one releases it. */
 const handOver = async (
   ctx: StepContext,
-  from: VirtualIpManager,
-  to: VirtualIpManager,
+  previousManager: VirtualIpManager,
+  newManager: VirtualIpManager,
 ): Promise<void> => {
-  const previousSite = createVipSite(ctx, from)
+  const previousContext = createVipSite(ctx, previousManager)
   const listPreviousHosts = async () =>
-    (await previousSite.balancers()).filter(({ facts }) => from.changes.isOn(facts))
+    (await previousContext.balancers()).filter(({ facts }) => previousManager.changes.isOn(facts))
 
   const names = (await listPreviousHosts()).map(({ name }) => name)
-  const keeping = await to.changes.claim(createVipSite(ctx, to), async (host) => {
-    if (names.includes(host.name)) await from.changes.stepAside(previousSite, host)
-  })
-  forgetBalancers(ctx)
+  const newHolders = await newManager.changes.claim(
+    createVipSite(ctx, newManager),
+    async (host) => {
+      if (names.includes(host.name)) await previousManager.changes.stepAside(previousContext, host)
+    },
+  )
+  invalidateBalancerFacts(ctx)
 
-  await from.changes.retire(previousSite, await listPreviousHosts(), keeping)
-  forgetBalancers(ctx)
+  await previousManager.changes.retire(previousContext, await listPreviousHosts(), newHolders)
+  invalidateBalancerFacts(ctx)
 }
 
 /**
@@ -155,7 +166,7 @@ export const settleVirtualIp: StepWork = {
     const manager = getVipManager(ctx.cluster)
     if (!manager) return
 
-    forgetBalancers(ctx)
+    invalidateBalancerFacts(ctx)
     for (const previous of await findPreviousVipManagers(ctx)) {
       await handOver(ctx, previous, manager)
     }

@@ -66,8 +66,9 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
 }
 
 /**
- * Converts the slots of a plan to runnable steps. `findCallerWork` returns work that only the
- * caller can provide, such as creating machines or waiting for checks.
+ * Converts the slots of a plan (a phase on a machine, as plain data) to runnable steps.
+ * `findCallerWork` returns implementations that only the caller can provide, such as creating
+ * machines or waiting for checks.
  */
 export const bindSteps = (
   slots: readonly Slot[],

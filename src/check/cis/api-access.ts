@@ -1,3 +1,6 @@
+// CIS benchmark tests of the API server's authentication and authorization. Each setting can come
+// from a flag or a configuration file. The callbacks return [whether the control is met, evidence].
+
 import type { ComponentConfig } from '../../observe/cis/facts.js'
 import { type ControlTest, evaluateSources } from './control.js'
 import { describeFlag, isFalse, parseFlagFile, type Rule, testComponent } from './settings.js'
@@ -27,7 +30,8 @@ export const testAnonymousPaths = (allowedPaths: readonly string[]): ControlTest
     const isRestricted = paths.length > 0 && paths.every((path) => allowedPaths.includes(path))
     return [isRestricted, `${file} allows them for ${paths.join(', ') || 'all paths'}`]
   }),
-  // --anonymous-auth=false would fail the probes of the kubelet and of balancers.
+  // Points to the file, because --anonymous-auth=false would fail the health probes of the kubelet
+  // and the load balancers.
   field: 'spec.controlPlane.files.apiServer.authentication-config',
 })
 
@@ -51,8 +55,8 @@ export const testAuthorizers = (rule: Rule): ControlTest =>
   })
 
 export const tokenIssuersTest: ControlTest = {
-  run: ({ components: programs }) =>
-    evaluateSources(programs['kube-apiserver'], (apiServer) => {
+  run: ({ components }) =>
+    evaluateSources(components['kube-apiserver'], (apiServer) => {
       const issuers = [
         apiServer.flags['oidc-issuer-url'] ?? [],
         (parseAuthenticationConfig(apiServer).jwt ?? []).map(({ issuer }) => issuer.url),

@@ -42,7 +42,7 @@ export const cisControls: readonly Control[] = [
   .flat()
   .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
 
-/** If the sources of a control differ, the status that comes first here wins. */
+/** If a control's status differs between sources (such as machines), the earliest here wins. */
 const statusPrecedence: readonly CisStatus[] = [
   'fail',
   'unknown',

@@ -8,6 +8,7 @@ export interface Evidence {
   /** A machine, a pod of a hosted control plane, `etcd` or `API`. */
   source: string
   status: CisStatus
+  /** The observed value, or the error that prevented reading it. */
   seen: string
 }
 

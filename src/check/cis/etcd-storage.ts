@@ -1,3 +1,6 @@
+// CIS benchmark tests of etcd: Secrets are encrypted at rest, and etcd has its own CA. The
+// callbacks return [whether the control is met, evidence].
+
 import { splitPemBlocks } from '../../base/pem.js'
 import { type ControlTest, evaluateSources } from './control.js'
 
@@ -29,8 +32,8 @@ const listCertificates = (pem: string): string[] =>
   splitPemBlocks(pem, 'CERTIFICATE').map((block) => block.replace(/\s/g, ''))
 
 export const separateEtcdCATest: ControlTest = {
-  run: ({ components: programs, ca }) =>
-    evaluateSources(programs.etcd, ({ flags, files }) => {
+  run: ({ components, ca }) =>
+    evaluateSources(components.etcd, ({ flags, files }) => {
       const path = flags['trusted-ca-file']
       if (!path) return [false, 'no --trusted-ca-file']
 

@@ -1,3 +1,5 @@
+// Builds the CIS benchmark controls for file permissions and ownership.
+
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { FileMode } from '../../observe/cis/facts.js'
 import { type Control, type ControlTest, evaluateSources } from './control.js'

@@ -30,8 +30,8 @@ export const testPodSecurity = (
   level: 'baseline' | 'restricted',
   { everywhere }: { everywhere: boolean },
 ): ControlTest => ({
-  run: ({ components: programs, namespaces }) =>
-    evaluateSources(programs['kube-apiserver'], (apiServer) => {
+  run: ({ components, namespaces }) =>
+    evaluateSources(components['kube-apiserver'], (apiServer) => {
       if (includesItem('PodSecurity')(apiServer.flags['disable-admission-plugins'])) {
         return [false, 'the plugin PodSecurity is disabled']
       }

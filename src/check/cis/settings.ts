@@ -1,3 +1,5 @@
+// Builds the CIS benchmark tests of component flags and of the kubelet's configuration.
+
 import { parse } from 'yaml'
 import type { CisComponentName, ComponentConfig } from '../../observe/cis/facts.js'
 import { type ControlEvaluation, type ControlTest, evaluateSources } from './control.js'
@@ -60,7 +62,7 @@ export const testComponent = (
   name: string,
   evaluate: (instance: ComponentConfig) => ControlEvaluation | undefined,
 ): ControlTest => ({
-  run: ({ components: programs }) => evaluateSources(programs[component], evaluate),
+  run: ({ components }) => evaluateSources(components[component], evaluate),
   absent: `no machine of the cluster runs ${component}`,
   field: `${flagFields[component]}.${name}`,
 })
@@ -102,7 +104,7 @@ const getValueAtPath = (config: unknown, path: string): string | undefined => {
 
 /**
  * Tests the configuration that each kubelet reports. A kubelet omits most values that are false or
- * 0.
+ * 0, so the rule receives undefined for them.
  */
 export const testKubeletConfig = (rule: Rule, ...paths: [string, ...string[]]): ControlTest => ({
   run: ({ kubelets }) =>

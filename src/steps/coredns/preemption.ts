@@ -1,3 +1,6 @@
+// Predicts whether a CoreDNS rollout would make the scheduler preempt an application's pod. That
+// counts as a "loss", which the user must allow with --accept-loss.
+
 import type { ApiAccess } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
 import {

@@ -1,5 +1,6 @@
 // CoreDNS falls back to a control plane while a worker is drained, tainted or full. Kubernetes
 // never moves a running pod, so quorate evicts that replica when a worker can take it again.
+
 import { isDeepStrictEqual } from 'node:util'
 import { until } from '../../base/until.js'
 import { isReady } from '../../client/kubernetes-object.js'
@@ -44,7 +45,7 @@ const findMisplacedReplicas = (cluster: Cluster, pods: readonly Pod[]): Pod[] =>
   const isOnControlPlane = (pod: Pod): boolean =>
     controlPlanes(cluster).some(({ name }) => name === getNodeName(pod))
 
-  // The user may have given CoreDNS another affinity.
+  // Replicas to which the user has given another affinity are left alone.
   const prefersWorkers = (pod: Pod): boolean =>
     isDeepStrictEqual(pod.spec?.affinity?.nodeAffinity, workerAffinity.nodeAffinity)
 
@@ -64,7 +65,8 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
 
   const isCandidate = ({ metadata: { name }, spec }: Node): boolean => {
     const isBelowLimit = replicaNodes.filter((node) => node === name).length < maxPerNode
-    // Even with PreferNoSchedule, the scheduler may choose a control plane again.
+    // Any untolerated taint rules a worker out: even with PreferNoSchedule, the scheduler may
+    // choose a control plane again.
     const isTolerated = (spec?.taints ?? []).every((taint) => tolerates(replica, taint))
     return workers.includes(name) && isBelowLimit && isTolerated
   }

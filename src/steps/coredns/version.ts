@@ -1,3 +1,5 @@
+// Updates only CoreDNS, and leaves the other objects that quorate manages unchanged.
+
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { queryApiServer } from '../../drain/access.js'
 import type { Effects } from '../../model/plan.js'

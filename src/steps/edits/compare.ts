@@ -1,11 +1,11 @@
+// The three-way comparison (last written, live, desired) that protects manual edits of files and
+// objects. A `Difference` is what quorate will change, an `Edit` what somebody changed by hand.
+
 import { structuredPatch } from 'diff'
 import type { Difference, Edit, Effects } from '../../model/plan.js'
 import { hideSecrets, secretPlaceholder } from './hide-secrets.js'
 
-/**
- * Texts that differ in more lines than this have little in common, and diffing them takes quadratic
- * time.
- */
+/** No diff is shown above this many changed lines, because diffing takes quadratic time. */
 const maxEditLength = 2000
 
 /** Replaces control characters, which a terminal would interpret. */

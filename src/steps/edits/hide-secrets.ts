@@ -1,3 +1,5 @@
+// Redacts keys, tokens and passwords by pattern, so that diffs and logs can be shown to the user.
+
 export const secretPlaceholder = '(hidden)'
 
 /** Matches the suffix of a field, flag or variable name whose value is secret. */

@@ -1,3 +1,6 @@
+// Compares the files on a machine with their desired content. A file's "record" is a copy of it as
+// quorate last wrote it (`written`). To "set aside" a file is to save a copy before replacing it.
+
 import { sha256 } from '../../base/sha256.js'
 import type { ManagedFile } from '../../model/managed-file.js'
 import type { MachineFacts } from '../../model/observed.js'

@@ -1,3 +1,7 @@
+// Applies Kubernetes objects without silently overwriting manual edits. `reviewObjects` compares
+// the desired and live objects with the "record", a Secret that holds the last applied versions.
+// `observeReviewedObjects` turns the result into a step status, `applyReviewedObjects` applies it.
+
 import { isDeepStrictEqual } from 'node:util'
 import { discardError } from '../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
@@ -121,7 +125,7 @@ const reviewObject = (
   const keptPaths = overwrite
     ? []
     : editedPaths.filter((path) => isFieldEqual(path, written, desiredRecord))
-  const lostPaths = editedPaths.filter((path) => !keptPaths.includes(path))
+  const overwrittenPaths = editedPaths.filter((path) => !keptPaths.includes(path))
 
   const describeEdit = (paths: readonly FieldPath[]): Omit<Edit, 'kept'> => {
     const name = formatObjectName(desired)
@@ -135,7 +139,7 @@ const reviewObject = (
 
   const edits: Edit[] = []
   if (keptPaths.length > 0) edits.push({ ...describeEdit(keptPaths), kept: true })
-  if (lostPaths.length > 0) edits.push({ ...describeEdit(lostPaths), kept: false })
+  if (overwrittenPaths.length > 0) edits.push({ ...describeEdit(overwrittenPaths), kept: false })
 
   return { applied: withFieldValues(desired, keptPaths, () => undefined), edits }
 }

@@ -1,3 +1,5 @@
+// Reads `metadata.managedFields`, to find out which field manager owns each field of an object.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 

@@ -1,3 +1,6 @@
+// Normalises Kubernetes objects for comparisons, for diffs, and for the "record": the Secret in
+// which quorate stores the versions that it last applied.
+
 import { stringify } from 'yaml'
 import { sha256 } from '../../base/sha256.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'

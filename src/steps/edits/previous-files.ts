@@ -19,7 +19,7 @@ export interface PreviousFile extends Omit<ManagedFile, 'content'> {
   written?: string | undefined
 }
 
-/** Among newly created files, only systemd drop-ins take effect by themselves. */
+/** A rollback deletes new systemd drop-ins, because no other new file takes effect by itself. */
 const isDropIn = ({ path }: ManagedFile): boolean => path.includes('.service.d/')
 
 /**

@@ -1,3 +1,5 @@
+// Keeps the manual edits of a machine's files from being lost when the machine is replaced.
+
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import type { FileSpec } from '../../model/managed-file.js'

@@ -1,3 +1,6 @@
+// Before quorate overwrites a manually edited file or object, it "sets it aside": it saves a copy
+// under /var/lib/quorate/set-aside on a machine, and tells the user where.
+
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { controlPlanes } from '../../model/cluster.js'

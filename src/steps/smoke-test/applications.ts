@@ -1,3 +1,6 @@
+// The application part of a node's smoke test: lists the workloads with ready pods on the node
+// before a change, and afterwards reports those that have lost pods.
+
 import { sha256 } from '../../base/sha256.js'
 import { isReady, type KubernetesObject } from '../../client/kubernetes-object.js'
 import type { NodeClient } from '../../drain/access.js'

@@ -1,3 +1,7 @@
+// Wraps steps (`StepWork`) with the smoke test for new binaries. These reach a node in several
+// steps, and are never rolled back. So the first step records what works on the node (the
+// baseline), and the last one compares with that and can only stop the rollout.
+
 import { cordonReasons } from '../../drain/assess.js'
 import { cordon } from '../../drain/cordon.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
@@ -6,7 +10,7 @@ import type { StepContext } from '../context.js'
 import { markDrained } from '../drain.js'
 import type { StepWork } from '../step.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
-import { binarySmokeTestPath as path } from './record.js'
+import { binarySmokeTestPath as baselinePath } from './record.js'
 import {
   findApplicationRegressions,
   findBootRegressions,
@@ -16,16 +20,13 @@ import {
   type NodeBaseline,
 } from './regressions.js'
 
-// The smoke test for new binaries. They reach a node in several steps, and are never rolled back.
-// So the first step records the baseline, and the last one can only stop the rollout.
-
 const readBaseline = async (
   ctx: StepContext,
   machine: string,
 ): Promise<NodeBaseline | undefined> => {
-  if (!(await isSmokeTestPending(ctx, machine, path))) return undefined
+  if (!(await isSmokeTestPending(ctx, machine, baselinePath))) return undefined
 
-  const record = await ctx.fleet.machine(machine).read(path)
+  const record = await ctx.fleet.machine(machine).read(baselinePath)
   return record ? (JSON.parse(record) as NodeBaseline) : undefined
 }
 
@@ -41,14 +42,14 @@ export const withSmokeTestBaseline = (work: StepWork): StepWork => ({
   run: async (ctx, machine) => {
     const status = await work.observe(ctx, machine)
     const isAtRisk = status.state === 'todo' && status.interrupts?.includes('kubelet')
-    const needsBaseline = isAtRisk && !(await isSmokeTestPending(ctx, machine, path))
+    const needsBaseline = isAtRisk && !(await isSmokeTestPending(ctx, machine, baselinePath))
 
     if (needsBaseline && (await isNodeWorking(ctx, machine))) {
       const baseline = await measureNodeBaseline(ctx, machine, { withPod: true })
       ctx.signal?.throwIfAborted()
       await ctx.fleet
         .machine(machine)
-        .write([{ path, content: JSON.stringify(baseline), mode: 0o600 }])
+        .write([{ path: baselinePath, content: JSON.stringify(baseline), mode: 0o600 }])
       ctx.forget(machine)
     }
 
@@ -61,9 +62,9 @@ export const withSmokeTestBaseline = (work: StepWork): StepWork => ({
  * regression, and the next run then tests the node again.
  */
 export const withBinarySmokeTest = (work: StepWork): StepWork => ({
-  observe: observeUntilTested(work, path),
+  observe: observeUntilTested(work, baselinePath),
   run: async (ctx, machine) => {
-    const isPending = await isSmokeTestPending(ctx, machine, path)
+    const isPending = await isSmokeTestPending(ctx, machine, baselinePath)
     const isOnlyTestLeft = isPending && (await work.observe(ctx, machine)).state === 'done'
     if (!isOnlyTestLeft) await work.run(ctx, machine)
 
@@ -71,7 +72,7 @@ export const withBinarySmokeTest = (work: StepWork): StepWork => ({
     if (!baseline) return
 
     requireNoRegressions(await findNodeRegressions(ctx, machine, baseline), machine)
-    await clearSmokeTest(ctx, machine, path)
+    await clearSmokeTest(ctx, machine, baselinePath)
   },
 })
 
@@ -92,7 +93,7 @@ export const withNonWorkerSmokeTest = (work: StepWork): StepWork => {
  * uncordoned. Applications are tested after the uncordon, because they may need the node.
  */
 export const withWorkerSmokeTest = (uncordon: StepWork): StepWork => ({
-  observe: observeUntilTested(uncordon, path),
+  observe: observeUntilTested(uncordon, baselinePath),
   run: async (ctx, machine) => {
     const baseline = await readBaseline(ctx, machine)
     if (!baseline) return uncordon.run(ctx, machine)
@@ -109,6 +110,6 @@ export const withWorkerSmokeTest = (uncordon: StepWork): StepWork => ({
     requireNoRegressions([...bootRegressions, ...podRegressions], machine)
 
     requireNoRegressions(await findApplicationRegressions(ctx, machine, baseline), machine)
-    await clearSmokeTest(ctx, machine, path)
+    await clearSmokeTest(ctx, machine, baselinePath)
   },
 })

@@ -1,3 +1,7 @@
+// Wraps a step (`StepWork`) with the smoke test for new kubelet or containerd configuration. It
+// records what works on the node (the baseline), runs the step, tests again, and rolls back if the
+// node is worse. The entry point is `withConfigSmokeTest`.
+
 import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
@@ -82,7 +86,7 @@ const rollBackAndFail = async (
     files: previous.map((file) => file.path).join(', '),
   }
 
-  // Otherwise the files that kubeadm wrote would count as those of the new configuration.
+  // Invalidate the stamp. Otherwise the restored kubeadm files would count as up to date.
   if (getMachineByName(ctx.cluster.machines, machine).roles.includes('control-plane')) {
     await target.write([
       { path: stampPath('control-plane'), content: unfinishedRestartStamp, mode: 0o600 },
@@ -157,8 +161,8 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
       const needsTest = pendingRecord || (files.length > 0 && (await isNodeWorking(ctx, machine)))
       if (!needsTest) return work.run(ctx, machine)
 
-      const change = buildChangeKey(ctx, machine, differences, files)
-      const withPod = !verifiedChanges.has(change)
+      const changeKey = buildChangeKey(ctx, machine, differences, files)
+      const withPod = !verifiedChanges.has(changeKey)
       const baseline =
         pendingRecord?.baseline ?? (await measureNodeBaseline(ctx, machine, { withPod }))
 
@@ -187,7 +191,7 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
       }
 
       await clearSmokeTest(ctx, machine, path)
-      if (record.baseline.unreached?.length === 0) verifiedChanges.add(change)
+      if (record.baseline.unreached?.length === 0) verifiedChanges.add(changeKey)
     },
   }
 }

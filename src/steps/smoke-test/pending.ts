@@ -1,3 +1,6 @@
+// A smoke test verifies a node after a change. It is pending as long as its record file exists on
+// the machine, so an interrupted command cannot skip it.
+
 import type { StepContext } from '../context.js'
 import type { StepWork } from '../step.js'
 
@@ -6,7 +9,6 @@ export const isNodeWorking = async (ctx: StepContext, machine: string): Promise<
   (await ctx.facts(machine)).units['kubelet.service'] === 'active' &&
   (await ctx.api(5000)) !== undefined
 
-/** A smoke test is pending as long as its record exists on the machine. */
 export const isSmokeTestPending = async (
   ctx: StepContext,
   machine: string,

@@ -1,3 +1,6 @@
+// The three parts of a node's smoke test: it would survive a reboot, a new pod works on it, and its
+// applications are ready. Only what is worse than before the change counts as a regression.
+
 import { describeError } from '../../base/describe-error.js'
 import { until } from '../../base/until.js'
 import { queryApiServer } from '../../drain/access.js'
@@ -73,7 +76,7 @@ const findBootFailures = async (
   return boot ?? warnUntested(ctx, machine, 'a reboot', error)
 }
 
-/** Makes log messages comparable, which contain timestamps and process IDs. */
+/** Strips timestamps and process IDs, so that log messages can be compared. */
 const withoutNumbers = (finding: string): string => finding.replace(/\d+/g, '')
 
 const runTestPod = (

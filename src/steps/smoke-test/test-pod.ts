@@ -1,3 +1,5 @@
+// The temporary pod with which a node's smoke test verifies that new pods start and can connect.
+
 import { describeError } from '../../base/describe-error.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { ApiError } from '../../client/kubernetes-error.js'

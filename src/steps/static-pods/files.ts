@@ -1,3 +1,6 @@
+// The paths of the files that kubeadm reads and writes on a control plane. A file's "record" is a
+// copy as last written, and a "stamp" is a marker file that a step leaves on the machine.
+
 import { sha256 } from '../../base/sha256.js'
 import { controlPlanes, hasEtcdPod } from '../../model/cluster.js'
 import type { MachineFacts } from '../../model/observed.js'
@@ -80,10 +83,12 @@ export const looksUnedited = (
     return recordedPaths.every((path) => files[path] === files[recordPath(path)])
   }
 
-  const lines = existingPaths.filter(findStaticPodByPath).map((path) => `${files[path]}  ${path}\n`)
+  const sha256sumLines = existingPaths
+    .filter(findStaticPodByPath)
+    .map((path) => `${files[path]}  ${path}\n`)
   return (
     files[manifestDigestsPath] === undefined ||
-    files[manifestDigestsPath] === sha256(lines.join(''))
+    files[manifestDigestsPath] === sha256(sha256sumLines.join(''))
   )
 }
 

@@ -7,27 +7,26 @@ import { findFieldForEdit, type KubeadmOutput } from './inspect.js'
 import { getManifestCommand, getManifestImage } from './manifest.js'
 
 /**
- * Has each component whose flags change parse them, and returns the first rejection. Only the
- * running version is available for that, so a component with a new image is skipped.
+ * Validates changed flags before a static pod restarts, by passing them to the running binary with
+ * --help. Returns the first rejection. Covers the Kubernetes components, not etcd.
  */
 export const findRejectedFlag = async (
   machine: Machine,
   outputs: readonly KubeadmOutput[],
 ): Promise<Problem | undefined> => {
   for (const { path, action, live, desired } of outputs) {
-    if (
-      action !== 'write' ||
-      live === undefined ||
-      getManifestImage(live) !== getManifestImage(desired)
-    ) {
-      continue
-    }
+    if (action !== 'write' || live === undefined) continue
+
+    // The running binary cannot validate the flags of another version.
+    if (getManifestImage(live) !== getManifestImage(desired)) continue
 
     const component = findStaticPodByPath(path)
+    // The cluster file's extraArgs field for this component. Undefined if no flag changes.
     const { field } = findFieldForEdit(path, live, desired)
     if (!component || component === 'etcd' || !field) continue
 
-    // The kubelet expands $(NAME), and the script takes one flag on each line.
+    // Skip flags that cannot be passed on faithfully: only the kubelet expands $(NAME), and the
+    // script takes one flag on each line.
     const flags = getManifestCommand(desired).slice(1)
     if (flags.some((flag) => /\n|\$\(/.test(flag))) continue
 

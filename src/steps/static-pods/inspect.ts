@@ -1,3 +1,7 @@
+// Finds out which static pod manifests and kubelet files must change, and which were edited by
+// hand. It compares three versions of each: live, last written (the "record"), and desired, which
+// comes from a kubeadm dry run. The entry point is `inspectKubeadmOutputs`.
+
 import { sha256 } from '../../base/sha256.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
@@ -32,7 +36,7 @@ export interface KubeadmOutput extends ContentVersions, Comparison {
   isExpressed?: true
 }
 
-/** `version` is a label that render-static-pods.sh prints. */
+/** `version` is a label that render-static-pods.sh prints; `wanted` is the desired content. */
 type ContentLookup = (version: 'live' | 'written' | 'wanted', path: string) => string | undefined
 
 /**
@@ -93,7 +97,8 @@ export const findFieldForEdit = (path: string, from: string, to: string): { fiel
 }
 
 /**
- * Like `compare`, but an edit is not lost if the cluster file or a patch now has the same settings.
+ * Like `compareThreeWay`, but an edit is not lost if the cluster file or a patch now has the same
+ * settings.
  */
 const compareOutput = (
   path: string,

@@ -1,3 +1,5 @@
+// Reads values from static pod manifests, and compares YAML documents setting by setting.
+
 import { parse } from 'yaml'
 import { discardError } from '../../base/trace.js'
 

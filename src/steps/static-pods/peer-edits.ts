@@ -1,3 +1,6 @@
+// Before a control plane gets new static pod manifests, finds the manual edits and kubeadm patches
+// that the other control planes (its peers) have, and that it would be missing.
+
 import { discardError } from '../../base/trace.js'
 import { controlPlanes } from '../../model/cluster.js'
 import type { Edit } from '../../model/plan.js'

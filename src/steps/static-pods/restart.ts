@@ -1,3 +1,7 @@
+// Restarts static pods with new manifests. This file stages them and starts
+// guest/steps/restart-static-pods.sh as a systemd unit, which waits for the components and rolls
+// back on failure, even if quorate has exited. That script documents its parameters.
+
 import { sha256 } from '../../base/sha256.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
@@ -25,13 +29,18 @@ const restartUnit = 'quorate-restart.service'
 /** The script has its own timeouts, which grow with the size of the etcd data. */
 const restartTimeoutMs = 3_600_000
 
-const getEncryptionSettings = (manifest: string): string =>
-  (getManifestCommand(manifest).find((flag) => flag.startsWith('--encryption-provider-config=')) ??
-    '') + (getManifestAnnotation(manifest, encryptionAnnotation) ?? '')
+const getEncryptionSettings = (manifest: string): string => {
+  const configFlag =
+    getManifestCommand(manifest).find((flag) => flag.startsWith('--encryption-provider-config=')) ??
+    ''
+  const annotation = getManifestAnnotation(manifest, encryptionAnnotation) ?? ''
+  return configFlag + annotation
+}
 
 /**
  * The point after which a component's new manifest is no longer rolled back, because it may have
- * stored data that the previous one cannot read. Undefined if a rollback is always safe.
+ * stored data that the previous one cannot read: its first response (`answered`), or its first
+ * successful health check (`ready`). Undefined if a rollback is always safe.
  */
 export const findPointOfNoReturn = (
   component: StaticPod,
@@ -99,7 +108,7 @@ const formatComponentTable = (outputs: readonly KubeadmOutput[], awaitsApi: bool
 /**
  * Seconds for an API server to complete its requests. With kubeadm's flags, it closes its port at
  * once, and then waits a minute for watches that never end. A single control plane would serve
- * nobody meanwhile.
+ * nobody meanwhile, so such a server gets only 3 s.
  */
 const getRequestGraceSeconds = (outputs: readonly KubeadmOutput[]): number => {
   const apiServer = outputs.find(({ path }) => findStaticPodByPath(path) === 'kube-apiserver')
@@ -180,6 +189,7 @@ export const resumeStaticPodRestart = async (
 }
 
 interface RestartOptions {
+  /** quorate's systemd units that must start before the kubelet. */
   units: readonly string[]
   /** If false, the API server only has to run, and need not become ready. */
   awaitsApi: boolean

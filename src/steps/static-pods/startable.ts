@@ -18,9 +18,10 @@ const listSharedPkiPaths = ({ path, live, desired }: KubeadmOutput): string[] =>
 }
 
 /**
- * Throws restart-not-survived if an API server runs on the machine, and something would fail to
- * start with both the new and the previous files. A rollback would not help then. Call it after the
- * earlier steps have restored the files that quorate manages.
+ * Refuses to restart a running control plane that could not start again with either the new or the
+ * previous files, for example because a certificate is missing. A rollback would not help then.
+ * Throws restart-not-survived. Call it after the earlier steps have restored the files that quorate
+ * manages.
  */
 export const requireStartable = async (
   machine: Machine,
@@ -44,6 +45,7 @@ export const requireStartable = async (
     ),
   )
 
+  // The script prints `boot REASON` for each obstacle, and `serves` if an API server runs.
   const reasons = new Set(stdout.match(/(?<=^boot ).*/gm))
   const isServing = /^serves$/m.test(stdout)
   if (isServing && reasons.size > 0) {

@@ -2,7 +2,10 @@ import { tokenIssuersTest } from '../api-access.js'
 import { type Control, evaluateSources } from '../control.js'
 import { createFlagTester, isSet } from '../settings.js'
 
-/** CIS sections 3 and 5.1: authentication, audit logging, RBAC and service accounts. */
+/**
+ * CIS sections 3 and 5.1: authentication, audit logging, RBAC and service accounts. A control with
+ * neither `test` nor `deviation` is left to the user to assess.
+ */
 export const accessControls: readonly Control[] = [
   { id: '3.1.1', title: 'People log in without client certificates', test: tokenIssuersTest },
   { id: '3.1.2', title: 'People log in without tokens of service accounts' },
