@@ -1,3 +1,6 @@
+// Reads the Kubernetes objects that `doctor` and `adopt` need from an API server. Whatever the
+// credentials may not read is listed in `unexamined`, instead of failing the discovery.
+
 import { X509Certificate } from 'node:crypto'
 import { basename } from 'node:path/posix'
 import { describeError } from '../base/describe-error.js'
@@ -86,6 +89,7 @@ export const discoverApi = async (
       withoutManagedFields,
     )
 
+  // Resolves to undefined on failure, and records the reason unless the object does not exist.
   const tryRead = <T>(resourceName: string, request: Promise<T>): Promise<T | undefined> =>
     request.catch((error: unknown) => {
       signal?.throwIfAborted()

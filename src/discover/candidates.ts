@@ -1,7 +1,5 @@
-/**
- * Finds more machines of a cluster from what has been discovered so far. Every address comes from
- * its API, its etcd or its configuration.
- */
+// Finds more machines of a cluster from what has been discovered so far. A candidate is an address
+// to try over SSH. Every address comes from the cluster's API, its etcd or its configuration.
 
 import { isIPv4 } from 'node:net'
 import { groupBy } from '../base/group-by.js'
@@ -26,7 +24,7 @@ export interface HostCandidate {
   address: string
   /** The node name comes first. */
   names: string[]
-  /** Empty if only a configuration names it, which may be outdated. */
+  /** Empty if only a configuration file mentions the address, since that file may be outdated. */
   roles: Role[]
 }
 
@@ -77,13 +75,13 @@ const findEtcdCandidates = (discovery: DiscoveredTopology): HostCandidate[] => {
     })
   }
 
-  const lists = discovery.hosts.map(
+  const etcdUrlLists = discovery.hosts.map(
     (host) =>
       findConfiguredProcess(host, 'kube-apiserver')?.flags['etcd-servers'] ??
       findConfiguredProcess(host, 'etcd')?.flags['initial-cluster'],
   )
 
-  return lists
+  return etcdUrlLists
     .flatMap((list) => list?.split(',') ?? [])
     .flatMap((url) => resolveCandidates(discovery, url.replace(/^.*=/, '')))
 }
@@ -98,8 +96,8 @@ const findBalancerCandidates = (discovery: DiscoveredTopology): HostCandidate[] 
       apiServerAddresses.length === 0 ||
       servers.some(({ address }) => apiServerAddresses.includes(address))
 
-    // Corosync can have a network of its own, so a node that was read under its name is not looked
-    // for there.
+    // Corosync can use a separate network, so an unknown address may belong to a known host. Skip
+    // the members whose host name has already been discovered.
     const members = listPacemakerPeers(discovery, host).filter(
       ({ name }) => !discovery.hosts.some(({ live }) => live?.hostname === name),
     )
@@ -168,7 +166,7 @@ export const guessEndpointHolder = (discovery: DiscoveredTopology): HostCandidat
   const holderAddresses = hosts.flatMap(({ live }) => {
     const { [address]: macAddress, ...others } = live?.neighbours ?? {}
     const sameMacAddresses = Object.keys(others).filter((key) => others[key] === macAddress)
-    // A router that responds for other networks has many addresses.
+    // Many addresses with one MAC address suggest a router (proxy ARP), so ignore those.
     return sameMacAddresses.length === 1 ? sameMacAddresses : []
   })
 

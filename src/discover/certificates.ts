@@ -21,7 +21,7 @@ const parseCertificate = (path: string, pem: string): DiscoveredCertificate[] =>
       },
     ]
   } catch (error) {
-    // The component that uses a damaged file does not run, which is reported.
+    // Skip a damaged file: its component cannot run, and that is reported instead.
     discardError(error)
     return []
   }

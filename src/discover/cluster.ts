@@ -1,3 +1,7 @@
+// Discovers a cluster without a cluster file. Reads the hosts that the user names over SSH, queries
+// the API and etcd with the credentials found there, and then visits every machine that those refer
+// to. A route is an address plus the SSH options with which to reach it.
+
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { describeError } from '../base/describe-error.js'
 import { parseHostAndPort } from '../client/kubeconfig.js'
@@ -29,9 +33,9 @@ export interface DiscoveryRequest extends CommonLogin {
   hosts: readonly string[]
   /** Machines of an earlier discovery, whose logins have worked. */
   known?: readonly MachineSpec[]
-  /** The API as the user's own kubeconfig has shown it. */
+  /** What was already read from the API with the user's own kubeconfig. */
   apiDiscovery?: Pick<Discovery, 'api' | 'unexamined'>
-  /** For the message about an invalid host. */
+  /** The quorate command to name in the usage error for an invalid host. */
   command?: string
   signal?: AbortSignal
 }
@@ -44,10 +48,10 @@ const describeFailure = (error: unknown): string => {
     return describeError(error)
   }
   const { message, remedy: hint } = getProblemTexts(error.problem)
-  return isUnknownKey(error) ? `${message}; ${hint}` : message
+  return isUnknownHostKey(error) ? `${message}; ${hint}` : message
 }
 
-const isUnknownKey = (error: unknown): boolean =>
+const isUnknownHostKey = (error: unknown): boolean =>
   error instanceof ProblemError &&
   [problemCodes['host-key-unknown'], problemCodes['host-key-unknown-behind-jump']].some(
     (code) => code === error.problem.code,
@@ -66,6 +70,8 @@ class ClusterSearch {
     private readonly request: DiscoveryRequest,
     private readonly logins: Logins,
   ) {
+    // Rank 2 makes only a host's admin or controller manager kubeconfig replace the user's own (see
+    // `listHostKubeconfigs`).
     this.#api = request.apiDiscovery
       ? { ...request.apiDiscovery, rank: 2 }
       : { unexamined: [], rank: Number.POSITIVE_INFINITY }
@@ -76,15 +82,16 @@ class ClusterSearch {
   }
 
   get #discovery(): DiscoveredTopology {
-    const [{ api }, { etcd }] = [this.#api, this.#etcd]
+    const { api } = this.#api
+    const { etcd } = this.#etcd
     const discovery = { hosts: this.#hosts, ...(api ? { api } : {}), ...(etcd ? { etcd } : {}) }
     const endpoint = discoverEndpoint(discovery)
     return { ...discovery, ...(endpoint ? { endpoint } : {}) }
   }
 
   /**
-   * Reads a host. Tries the next route only if the host key is unknown, or an alias leads
-   * elsewhere. Of several failures, the one for the plain address is reported.
+   * Reads a host. Tries the next route only if the host key is unknown, or the failed route was an
+   * ssh_config alias. Of several failures, the one for the plain address is reported.
    */
   async #visit(routes: readonly SshRoute[], name: string): Promise<ReachedHost | undefined> {
     for (const route of routes) {
@@ -115,7 +122,7 @@ class ClusterSearch {
           })
         }
 
-        if (!route.ssh?.address && !isUnknownKey(error)) break
+        if (!route.ssh?.address && !isUnknownHostKey(error)) break
       }
     }
 
@@ -123,14 +130,15 @@ class ClusterSearch {
   }
 
   async #visitCandidate({ address, names }: HostCandidate): Promise<void> {
-    const [[host, route] = []] = this.#routes
-    if (!host || !route) return
+    // Candidates inherit the SSH options of the first host.
+    const [[firstHost, firstRoute] = []] = this.#routes
+    if (!firstHost || !firstRoute) return
 
-    const ports = host.live.listeners
+    const sshPorts = firstHost.live.listeners
       .filter(({ program }) => ['sshd', 'systemd'].includes(program ?? ''))
       .map(({ port }) => port)
     await this.#visit(
-      await this.logins.listRoutes(address, names, route, ports),
+      await this.logins.listRoutes(address, names, firstRoute, sshPorts),
       names[0] ?? address,
     )
   }
@@ -163,6 +171,9 @@ class ClusterSearch {
     }
   }
 
+  /**
+   * Queries the API and etcd if not yet done, and the API again if better credentials were found.
+   */
   async #queryServers(): Promise<void> {
     await this.#identify()
     const bestRank = Math.min(...this.#hosts.flatMap(listHostKubeconfigs).map(({ rank }) => rank))
@@ -177,7 +188,7 @@ class ClusterSearch {
     await this.#identify()
   }
 
-  /** What the search cannot know about the load balancers. */
+  /** Reports load balancers that may exist but could not be found or read. */
   #reportUnknownBalancers(
     discovery: DiscoveredTopology,
     holderFailure: string | undefined,
@@ -281,13 +292,14 @@ class ClusterSearch {
       const candidate = candidates.find(({ address }) => address === machine.address)
       const previousMachine = previousMachines.find(({ address }) => address === machine.address)
 
-      // Nothing else lists a load balancer that uses multicast.
+      // keepalived in multicast mode lists no peers, so keep the role from the earlier discovery.
       const roles = [
         ...new Set([
           ...(candidate?.roles ?? []),
           ...(previousMachine?.roles.filter((role) => role === 'balancer') ?? []),
         ]),
       ]
+      // A former machine or a guessed address that nothing refers to is not worth reporting.
       if (!candidate && roles.length === 0 && (previousMachine || guesses.has(machine.address))) {
         return []
       }
@@ -332,15 +344,17 @@ class ClusterSearch {
   }
 }
 
-/** Like `discoverCluster`, and gives `work` the result while the SSH connections are still open. */
+/**
+ * Like `discoverCluster`, and gives `callback` the result while the SSH connections are still open.
+ */
 export const withDiscovery = async <T>(
   request: DiscoveryRequest,
-  work: (discovery: Discovery, reach: DiscoveryAccess) => Promise<T>,
+  callback: (discovery: Discovery, access: DiscoveryAccess) => Promise<T>,
   logins = new Logins(),
 ): Promise<T> => {
   try {
     const search = new ClusterSearch(request, logins)
-    return await work(await search.run(), search.reach)
+    return await callback(await search.run(), search.reach)
   } finally {
     await logins.close()
   }

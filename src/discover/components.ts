@@ -1,4 +1,4 @@
-/** Joins the processes of a host with the services and static pods that start them. */
+// Matches the processes of a host with the systemd units and static pods that start them.
 
 import { posix } from 'node:path'
 import { parseYamlOrUndefined } from '../doctor/live/topology.js'
@@ -13,13 +13,14 @@ import type { HostFacts, RunningProcess, SystemdUnit } from './host-facts.js'
 /** A component on a host. `locate` maps a path as the component sees it to the host path. */
 export interface HostComponent {
   process: DiscoveredProcess
+  /** False if a unit or a manifest defines the component, but it has no process. */
   runs: boolean
-  /** It runs in a pod that is not static. */
+  /** It runs in a regular pod, so its configuration is in the API instead of on the host. */
   isFromApi?: boolean
   locate: (path: string) => string
 }
 
-/** Of a flag that is given twice, the last value counts. */
+/** Parses a command line into flag values. If a flag is repeated, the last value wins. */
 export const parseProcessFlags = (argv: readonly string[]): Record<string, string> =>
   Object.fromEntries(
     argv.flatMap((arg, i) => {
@@ -42,7 +43,10 @@ const parseEtcdEnvironment = (environment: readonly string[]): Record<string, st
     ),
   )
 
-const configs: Partial<Record<DiscoveredComponent, { flags: string[]; defaultPaths: string[] }>> = {
+/** For each component, the flags that name its configuration file, and its default paths. */
+const configLocations: Partial<
+  Record<DiscoveredComponent, { flags: string[]; defaultPaths: string[] }>
+> = {
   haproxy: {
     flags: ['-f'],
     defaultPaths: ['/etc/haproxy/haproxy.cfg', '/usr/local/etc/haproxy/haproxy.cfg'],
@@ -61,7 +65,7 @@ const configs: Partial<Record<DiscoveredComponent, { flags: string[]; defaultPat
 
 /** The configuration files in the arguments, or else the default paths, which may not exist. */
 const listConfigPaths = (program: DiscoveredComponent, argv: readonly string[]): string[] => {
-  const { flags = [], defaultPaths = [] } = configs[program] ?? {}
+  const { flags = [], defaultPaths = [] } = configLocations[program] ?? {}
   const args = argv.flatMap((arg) => (arg.startsWith('--') ? arg.split('=') : [arg]))
   const explicitPaths = args.filter(
     (arg, i) => flags.includes(args[i - 1] ?? '') && !arg.includes('$'),
@@ -73,7 +77,7 @@ interface StaticPod {
   program: DiscoveredComponent
   manifest: string
   argv: string[]
-  /** The path in the container and that on the host, longest first. */
+  /** Pairs of container path and host path, the longest container path first. */
   mounts: [string, string][]
 }
 
@@ -103,14 +107,10 @@ const parseStaticPods = ({ path, text }: DiscoveredFile): StaticPod[] => {
             (candidate) => candidate.name === name,
           )
           const hostPath = volume?.hostPath?.path
-          return hostPath && mountPath
-            ? [
-                [
-                  posix.resolve('/', String(mountPath)),
-                  posix.join(String(hostPath), String(subPath)),
-                ],
-              ]
-            : []
+          if (!hostPath || !mountPath) return []
+
+          const containerPath = posix.resolve('/', String(mountPath))
+          return [[containerPath, posix.join(String(hostPath), String(subPath))]]
         },
       )
 
@@ -194,17 +194,17 @@ export const findHostComponents = (
     return [{ ...toComponent(process, pod, unit), isFromApi: isPod && !pod }]
   })
 
-  const isMissing = (program: DiscoveredComponent): boolean =>
+  const isNotRunning = (program: DiscoveredComponent): boolean =>
     !runningComponents.some(({ process }) => process.program === program)
 
-  const services = discoveredComponents.filter(isMissing).flatMap((program) => {
+  const stoppedServices = discoveredComponents.filter(isNotRunning).flatMap((program) => {
     const unit = units.find(({ name, enabled }) => enabled && name === `${program}.service`)
     return unit ? [toComponent({ program, argv: unit.argv }, undefined, unit)] : []
   })
 
   return [
     ...runningComponents,
-    ...pods.filter(({ program }) => isMissing(program)).map((pod) => toComponent(pod, pod)),
-    ...services,
+    ...pods.filter(({ program }) => isNotRunning(program)).map((pod) => toComponent(pod, pod)),
+    ...stoppedServices,
   ]
 }

@@ -24,7 +24,7 @@ export interface ExecStatus {
   clientKeyData?: string
 }
 
-/** A person may have to log in with a browser. */
+/** Long enough for a person to log in with a browser. */
 const timeoutMs = 5 * 60_000
 
 /**
@@ -83,7 +83,7 @@ export const runCredentialPlugin = async (
     const credential: ExecStatus = JSON.parse(output).status
     if (credential.token || credential.clientKeyData) return credential
   } catch (error) {
-    // The message of the parser can quote a token.
+    // The parser's message can quote a token, so it is not passed on.
     discardError(error)
   }
 

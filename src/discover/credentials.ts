@@ -1,4 +1,4 @@
-/** Reads client credentials from a host. They are never part of a discovery result. */
+// Reads client credentials from a host. They are never part of a discovery result.
 
 import { posix } from 'node:path'
 import {

@@ -1,7 +1,5 @@
-/**
- * Which files a component uses, as far as its flags and its files tell. Doctor's parsers decide
- * what they mean.
- */
+// Decides which files to read from a host, by following each component's flags and the references
+// in its configuration files. read-files.ts runs the queries, and doctor interprets the contents.
 
 import { isIP } from 'node:net'
 import { posix } from 'node:path'
@@ -51,8 +49,8 @@ const certificateFlags = /(ca|cert)-?file$|-certificate(-authority)?$/
 const pathFlags = /(file|dir|path|config|key|-certificate|-authority)$/
 
 /**
- * etcd's configuration file has the names of its flags, except for TLS. It replaces all flags and
- * variables.
+ * Converts etcd's configuration file to flags. Its keys are the flag names, except in the TLS
+ * sections. With such a file, etcd ignores its command line and environment variables.
  */
 export const parseEtcdConfigFlags = (text: string): Record<string, string> => {
   const {
@@ -91,7 +89,7 @@ export const listComponentQueries = (component: HostComponent): ComponentFileQue
       ...(textFlags.test(name) ? [{ kind: 'text' as const, pattern, component }] : []),
       ...(certificateFlags.test(name) ? [{ kind: 'certificates' as const, pattern }] : []),
       ...(name === 'service-account-key-file' ? [{ kind: 'blocks' as const, pattern }] : []),
-      // Logs and data can be large.
+      // Do not hash logs and data, which can be large.
       ...(/(key|file|config)$/.test(name) && !/log/.test(name)
         ? [{ kind: 'digest' as const, pattern }]
         : []),
@@ -149,7 +147,7 @@ export const listFileReferences = (
 
   const { program, configs } = component.process
   if (program === 'pacemaker') return []
-  // Its key file is never read.
+  // Only resolve the member names: corosync's key file must never be read.
   if (program === 'corosync') {
     return toHostNameQueries(parseCorosync(file.text).members.map(({ address }) => address))
   }

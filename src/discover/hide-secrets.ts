@@ -8,6 +8,7 @@ const credentialFields =
 
 const keepNewlines = (text: string): string => text.replace(/[^\n]/g, '')
 
+/** Replaces the values of matching YAML keys. Returns undefined if the text is not valid YAML. */
 const redactFields = (
   text: string,
   fields: RegExp,
@@ -24,6 +25,7 @@ const redactFields = (
         }
 
         const [from, to] = value.range
+        // Collect in reverse order, so that a replacement does not shift the remaining offsets.
         if (to > from) secrets.unshift({ from, to, value: String(value).trim() })
         return visit.SKIP
       },
@@ -52,9 +54,11 @@ export const hideSecrets = (original: string): string | undefined => {
     return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${redactedValue}`)
   }
   if (/kind"?: *["']?EncryptionConfig/.test(text)) {
+    // A short hash lets rules compare the keys of different hosts.
     return redactFields(text, /^secret$/, (key) => `${redactedValue}${sha256(key).slice(0, 16)}`)
   }
 
+  // A `users` key marks a kubeconfig.
   return /^(\s*"|\{.*")?users"?:/m.test(text)
     ? redactFields(text, credentialFields, () => redactedValue)
     : text

@@ -1,3 +1,6 @@
+// The parameters and the output parser of guest/discover/facts.sh, the script that lists a host's
+// processes, systemd units, addresses and listening ports.
+
 import {
   type DiscoveredComponent,
   discoveredComponents,
@@ -45,7 +48,7 @@ export interface HostFacts extends Pick<LiveHost, LiveHostField> {
   units: SystemdUnit[]
 }
 
-/** The kernel keeps 15 characters of the name of a process. k3s renames its process. */
+/** A regex for a component's process name, which the kernel truncates to 15 characters. */
 const toProcessPattern = (component: string): string =>
   ({ k3s: 'k3s(-server|-agent)?', pacemaker: 'pacemakerd' })[component] ?? component.slice(0, 15)
 

@@ -1,3 +1,6 @@
+// Reads one host over SSH: first its processes and units, then its static pod manifests, then the
+// configuration files and certificates that those refer to. Secrets are redacted in the result.
+
 import {
   findKubeconfigServer,
   getPemField,
@@ -29,8 +32,8 @@ export type ReachedHost = DiscoveredHost & { live: LiveHost }
 const defaultManifestDirectory = '/etc/kubernetes/manifests'
 
 /**
- * kubelet reads every file of its directory for static pods, whatever its name, unless that begins
- * with a dot.
+ * Reads the static pod manifests. Like the kubelet, it takes every file in the manifest directory
+ * whose name does not begin with a dot.
  */
 const readManifests = async (
   machine: Machine,
@@ -94,6 +97,7 @@ const readReferencedFiles = async (
           return listFileReferences({ path, text: value }, component)
         }
 
+        // etcd's configuration file replaces its flags, so derive its queries again.
         component.process.flags = { 'config-file': path, ...parseEtcdConfigFlags(value) }
         return listComponentQueries(component)
       },
@@ -111,7 +115,8 @@ const listEtcdHosts = ({ process: { flags } }: HostComponent): (string | undefin
   )
 
 /**
- * A cluster that was installed from binaries has its administrator's kubeconfig in no fixed place.
+ * A cluster installed from binaries has no standard path for the admin kubeconfig, so root's
+ * default kubeconfig is tried too.
  */
 export const rootKubeconfig = '/root/.kube/config'
 
@@ -129,7 +134,7 @@ const listInitialQueries = (
   ]
 
   return [
-    // The files of a DaemonSet are in the API.
+    // Skip DaemonSet pods: their configuration is read from the API.
     ...components.filter(({ isFromApi }) => !isFromApi).flatMap(listComponentQueries),
     ...textPaths.map((pattern): ComponentFileQuery => ({ kind: 'text', pattern })),
     ...toHostNameQueries(components.flatMap(listEtcdHosts)),
@@ -171,6 +176,7 @@ const redactFiles = (
   const unexamined: Discovery['unexamined'] = []
 
   for (const [path, content] of contents) {
+    // Skip binary files.
     if (content.includes('\0')) continue
 
     const isComplete = Buffer.byteLength(content) <= limits.fileBytes
@@ -186,7 +192,7 @@ const redactFiles = (
   return { files, unexamined }
 }
 
-/** Reads one host, and changes nothing on it. Throws the problems of `Machine`. */
+/** Reads one host, and changes nothing on it. SSH failures are thrown. */
 export const discoverHost = async (
   machine: Machine,
   signal?: AbortSignal,
@@ -217,9 +223,9 @@ export const discoverHost = async (
   ])
   const { files, unexamined } = redactFiles(name, contents)
 
-  const listProcesses = (runs: boolean): LiveHost['processes'] =>
+  const listProcesses = (isRunning: boolean): LiveHost['processes'] =>
     components
-      .filter((component) => component.runs === runs)
+      .filter((component) => component.runs === isRunning)
       .map((component) => ({
         ...component.process,
         paths: resolveFlagPaths(component),

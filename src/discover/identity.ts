@@ -5,7 +5,7 @@ import { listPacemakerAddresses } from '../doctor/pacemaker/hosts.js'
 import { findConfiguredProcess, hasAddress } from '../model/discovery.js'
 import type { ReachedHost } from './host.js'
 
-/** The addresses that move between hosts. */
+/** Lists the virtual IPs that keepalived, Pacemaker or kube-vip manage. */
 export const listDiscoveredVirtualIps = ({ hosts, endpoint }: DiscoveredTopology): string[] => [
   ...hosts.flatMap(({ files }) => readVrrpInstances(files).flatMap(({ addresses }) => addresses)),
   ...hosts.flatMap(listPacemakerAddresses),

@@ -1,3 +1,5 @@
+// Discovers a cluster with only the user's kubeconfig, without SSH access to its hosts.
+
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
@@ -27,7 +29,8 @@ const chooseProxy = (cluster: KubeconfigFields, url: URL, host: string): URL | u
   return isLocal ? undefined : findConnectProxy(url, process.env)
 }
 
-const connect = async (
+/** Authenticates as kubectl would, and reads the API. In the errors, "it" is the kubeconfig. */
+const queryWithKubeconfig = async (
   path: string,
   context: string | undefined,
   signal?: AbortSignal,
@@ -116,10 +119,12 @@ export const discoverKubeconfig = async (
   path: string,
   { context, signal }: { context?: string | undefined; signal?: AbortSignal } = {},
 ): Promise<Discovery> => {
-  const { api, unexamined } = await connect(path, context, signal).catch((cause: unknown) => {
-    signal?.throwIfAborted()
-    throw problemError('kubeconfig-not-usable', { path, reason: describeError(cause) }, { cause })
-  })
+  const { api, unexamined } = await queryWithKubeconfig(path, context, signal).catch(
+    (cause: unknown) => {
+      signal?.throwIfAborted()
+      throw problemError('kubeconfig-not-usable', { path, reason: describeError(cause) }, { cause })
+    },
+  )
   const endpoint = discoverEndpoint({ hosts: [], api })
 
   return { hosts: reconstructManifests(api), api, ...(endpoint ? { endpoint } : {}), unexamined }

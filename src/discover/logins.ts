@@ -1,3 +1,6 @@
+// Works out how to reach discovered machines over SSH, from the user's flags and ssh_config, and
+// keeps the connections.
+
 import { randomUUID } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { rmdir } from 'node:fs/promises'
@@ -115,14 +118,13 @@ export class Logins {
         ? firstHostSetting(key)
         : undefined
 
-    const [user, identityFile, knownHostsFile, jump] = [
-      'user',
-      'identityfile',
-      'userknownhostsfile',
-      'proxyjump',
-    ].map(getInheritedSetting)
+    const user = getInheritedSetting('user')
+    const identityFile = getInheritedSetting('identityfile')
+    const knownHostsFile = getInheritedSetting('userknownhostsfile')
+    const jump = getInheritedSetting('proxyjump')
 
-    // Another port may be that of a gateway, which forwards it to one host only.
+    // Inherit the port only if the first host itself listens on it. Otherwise it may be a gateway's
+    // port, which is forwarded to that host alone.
     const port = explicitPort ?? Number(getInheritedSetting('port'))
     const ssh = {
       ...(user ? { user } : {}),
@@ -135,21 +137,21 @@ export class Logins {
       ...explicitAccess,
     }
 
-    const hosts = await Promise.all(validNames.map((name) => this.resolveHost(name)))
-    const { user: __, jump: ___, ...files } = explicitAccess
-    const aliases = validNames.filter((name, i) => hosts[i] !== name.toLowerCase())
+    const resolvedHosts = await Promise.all(validNames.map((name) => this.resolveHost(name)))
+    const { user: __, jump: ___, ...keyFiles } = explicitAccess
+    const aliases = validNames.filter((name, i) => resolvedHosts[i] !== name.toLowerCase())
     const hostNames = validNames.filter((name) => !aliases.includes(name))
 
     return [
-      ...aliases.map((alias) => ({ address, ssh: { ...files, address: alias } })),
+      ...aliases.map((alias) => ({ address, ssh: { ...keyFiles, address: alias } })),
       { address, ssh },
       ...hostNames.map((hostName) => ({ address, hostName, ssh })),
     ]
   }
 
   /**
-   * Returns a stable route to the host with this permanent address. A virtual IP moves, so it only
-   * selects the host key.
+   * Returns a route that will keep leading to the host with this permanent address. A virtual IP
+   * can fail over to another host, so it is kept only as the name for the host key lookup.
    */
   async toStableRoute(
     route: SshRoute,
@@ -182,8 +184,8 @@ export class Logins {
   }
 
   /**
-   * Connects to the first jump host alone, to throw its error. For a shared connection, ssh
-   * discards what its proxy prints.
+   * Throws if the first jump host cannot be reached. This needs a separate connection, because a
+   * multiplexed ssh connection discards the error output of its proxy.
    */
   async requireJumpHost({
     ssh: { jump = '', identityFile, knownHostsFile } = {},
@@ -208,7 +210,7 @@ export class Logins {
       timeoutMs: 30_000,
     })
 
-    // A jump host may refuse commands.
+    // A working jump host may refuse to run commands, so only connection errors count.
     if (exit === sshFailureStatus && /host key|denied|^ssh: /im.test(stderr)) {
       throw toSshConnectionError(await machine.login(), stderr, 'true', false)
     }

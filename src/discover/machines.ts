@@ -1,3 +1,6 @@
+// Converts discovered hosts to the machine entries of a cluster, inferring each machine's roles
+// from its processes and its Node.
+
 import { findEndpointInstance } from '../doctor/live/balancers.js'
 import { getKubeadmClusterConfig } from '../doctor/live/kubeadm-records.js'
 import { getNodeZone } from '../doctor/live/topology.js'
@@ -26,15 +29,15 @@ const inferRoles = (discovery: Discovery, host: DiscoveredHost): Role[] => {
 const roleOrder: readonly Role[] = ['balancer', 'control-plane', 'etcd', 'worker']
 
 /**
- * The machines that have a role, including those where the SSH login failed. `balancer` means
- * keepalived with the address of the endpoint.
+ * Lists the machines that have a role, including those where the SSH login failed. A machine is a
+ * `balancer` if its keepalived manages the control plane endpoint's virtual IP.
  */
 export const listDiscoveredMachines = (discovery: Discovery): MachineSpec[] => {
   const reachedMachines = discovery.hosts.flatMap((host): MachineSpec[] => {
     if (!host.live) return []
 
     const hostRoles = inferRoles(discovery, host)
-    const isService =
+    const runsStackedEtcdUnderSystemd =
       hostRoles.includes('control-plane') &&
       hostRoles.includes('etcd') &&
       findConfiguredProcess(host, 'etcd')?.unit !== undefined
@@ -46,7 +49,7 @@ export const listDiscoveredMachines = (discovery: Discovery): MachineSpec[] => {
         roles: hostRoles,
         ssh: {},
         ...host.live.login,
-        ...(isService ? { etcdService: true } : {}),
+        ...(runsStackedEtcdUnderSystemd ? { etcdService: true } : {}),
       },
     ]
   })
@@ -68,7 +71,7 @@ export const listDiscoveredMachines = (discovery: Discovery): MachineSpec[] => {
     )
 }
 
-/** kubeadm's clusterName, as a name for quorate. */
+/** Returns kubeadm's clusterName, reduced to the characters that quorate allows in a name. */
 export const getDiscoveredClusterName = (discovery: Discovery): string =>
   String(getKubeadmClusterConfig(discovery)?.clusterName ?? '')
     .toLowerCase()

@@ -1,3 +1,7 @@
+// Converts a discovery result to an observed cluster: a `Cluster` that quorate did not build, but
+// on which `status`, `check`, `backup` and `drill` work. Its `observed` field records how each
+// component is started and where its files are.
+
 import { posix } from 'node:path'
 import { getAddressAt, parseCidr } from '../base/ipv4.js'
 import { defaults } from '../config/defaults.js'
@@ -48,18 +52,18 @@ const toObservedProxy = (
 
   const servers = proxy.servers.flatMap(({ name, address }) => {
     const addresses = getResolvedAddresses(discovery, address, host)
-    const owner =
+    const backendMachine =
       discovery.hosts.find((candidate) => addresses.some((ip) => hasAddress(candidate, ip))) ??
       machines.find((machine) => addresses.includes(machine.address))
 
-    return owner ? [[name, owner.name]] : []
+    return backendMachine ? [[name, backendMachine.name]] : []
   })
 
   return omitUndefined<ObservedProxy>({
     ...toStartedBy(process),
     kind: proxy.program,
     config: process.configs[0] ?? proxy.at.file,
-    // In a container, the path is not that of the host.
+    // A containerised proxy's socket path is not a host path, so use it only under systemd.
     socket: process.unit ? proxy.statsSocket : undefined,
     backend: { name: proxy.backend, servers: Object.fromEntries(servers) },
     check: proxy.check?.kind,
@@ -91,6 +95,7 @@ const toObservedMember = (
   }
 }
 
+/** Describes what a load balancer serves besides the Kubernetes API, if anything. */
 const findOtherTraffic = ({ endpoint }: Discovery, host: DiscoveredHost): string | undefined =>
   endpoint &&
   listOtherBalancerUses(host, {
@@ -220,8 +225,8 @@ export const buildObservedCluster = (
   )
   const proxyKind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
 
-  // keepalived without a proxy, and somebody else's Pacemaker, are load balancers that quorate
-  // knows only from outside.
+  // keepalived without a proxy, and a Pacemaker that quorate did not set up, are treated as an
+  // external load balancer, so no machine keeps the balancer role.
   const machines = discoveredMachines
     .map((machine) =>
       proxyKind

@@ -4,6 +4,11 @@ import type { Machine } from '../machine/machine.js'
 
 /** `pattern` is a path on the host that may have wildcards; for the kind `name`, a host name. */
 export interface FileQuery {
+  /**
+   * What to return: `text` is the content, `certificates` only its PEM certificates, `digest` its
+   * hash, `blocks` the number of PEM blocks, and `mode` the permissions and owner. `name` resolves
+   * a host name to its addresses.
+   */
   kind: 'text' | 'certificates' | 'digest' | 'blocks' | 'mode' | 'name'
   pattern: string
 }
@@ -16,7 +21,7 @@ export interface FileQueryResult<Q extends FileQuery> {
 
 /**
  * Runs all queries on a host in one round trip. A file that does not exist has no result. Text is
- * truncated one byte after doctor's size limit.
+ * truncated one byte after doctor's size limit, so that callers can tell that a file is too large.
  */
 export const queryHostFiles = async <Q extends FileQuery>(
   machine: Machine,
@@ -28,19 +33,22 @@ export const queryHostFiles = async <Q extends FileQuery>(
   )
   if (validQueries.length === 0) return []
 
-  const questions = validQueries.map(({ kind, pattern }) => `${kind}\t${pattern}`).join('\n')
-  const script = guestScript('discover/files.sh', { questions, limit: limits.fileBytes })
+  const queryLines = validQueries.map(({ kind, pattern }) => `${kind}\t${pattern}`).join('\n')
+  const script = guestScript('discover/files.sh', {
+    questions: queryLines,
+    limit: limits.fileBytes,
+  })
   const { stdout } = await machine.sh(script, signal ? { signal } : {})
 
   return stdout.split('\n').flatMap((line) => {
     const [queryNumber, path, value] = line.split('\t')
-    const question = validQueries[Number(queryNumber) - 1]
-    if (!question || path === undefined || value === undefined) return []
+    const query = validQueries[Number(queryNumber) - 1]
+    if (!query || path === undefined || value === undefined) return []
 
-    const isEncoded = question.kind === 'text' || question.kind === 'certificates'
+    const isEncoded = query.kind === 'text' || query.kind === 'certificates'
     return [
       {
-        query: question,
+        query,
         path,
         value: isEncoded ? Buffer.from(value, 'base64').toString('utf8') : value.trim(),
       },

@@ -1,4 +1,4 @@
-/** Queries the API and etcd with the credentials of the hosts that were read. */
+// Queries the API and etcd with the credentials found on the discovered hosts.
 
 import { isIP } from 'node:net'
 import { describeError } from '../base/describe-error.js'
@@ -23,6 +23,7 @@ import {
 } from './credentials.js'
 import type { ReachedHost } from './host.js'
 
+/** The open SSH connections of a discovery. `dial` opens TCP connections through them. */
 export interface DiscoveryAccess {
   hosts: ReachedHost[]
   getMachine: (host: ReachedHost) => Machine
@@ -81,6 +82,7 @@ export const queryApi = async ({
   return { unexamined: [{ what: 'the API', reason }], rank: Number.POSITIVE_INFINITY }
 }
 
+/** Gets the member list from the API server's `--etcd-servers`, then each member's status. */
 const queryMembers = async (
   host: ReachedHost,
   { hosts, getMachine, dial, signal }: DiscoveryAccess,

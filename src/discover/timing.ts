@@ -24,6 +24,7 @@ export const inferTiming = (discovery: Discovery): Timing => {
     return numbers.length === 0 ? fallback : Math.min(dayMs, Math.max(...numbers))
   }
 
+  // Go durations are parsed to nanoseconds, hence the default of `unitsPerMs`.
   const readFlagMs = (
     component: DiscoveredComponent,
     name: string,
@@ -53,15 +54,14 @@ export const inferTiming = (discovery: Discovery): Timing => {
         fallback,
       )
 
-  const [readVrrpCheck, readProxy, readBackendCheck] = [
-    createReader(instances.flatMap(({ checks }) => checks)),
-    createReader(proxies),
-    createReader(proxies.flatMap(({ check }) => check ?? [])),
-  ]
+  const readVrrpCheck = createReader(instances.flatMap(({ checks }) => checks))
+  const readProxy = createReader(proxies)
+  const readBackendCheck = createReader(proxies.flatMap(({ check }) => check ?? []))
 
   const readManagerFlagMs = (name: string, fallback: number): number =>
     readFlagMs('kube-controller-manager', name, fallback)
 
+  // Kubernetes 1.32 raised the default node-monitor-grace-period from 40 s to 50 s.
   const isBefore132 = /^v1\.(30|31)\./.test(discovery.api?.version ?? '')
   return {
     name: 'standard',
@@ -109,6 +109,7 @@ export const inferTiming = (discovery: Discovery): Timing => {
         'kube-apiserver',
         'default-unreachable-toleration-seconds',
         300_000,
+        // The flag is in seconds.
         0.001,
       ),
     },

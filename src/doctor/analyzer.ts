@@ -1,3 +1,7 @@
+// The interfaces of `quorate doctor`, which finds misconfigurations. A `Reader` parses one
+// component's files, a `Rule` reports mistakes in the parsed result, and an `Analyzer` combines a
+// reader with its rules. The `Site` is the whole input: all hosts, their files and the API objects.
+
 import type { Discovery } from '../model/discovery.js'
 import type { Mistake, Position } from './finding.js'
 
@@ -8,13 +12,13 @@ import type { Mistake, Position } from './finding.js'
 export interface Origin {
   path: string
   text: string
-  /** Where the part begins. */
+  /** The line of the source at which the embedded configuration begins. */
   line: number
   /** A sentence on why the real configuration may be longer or different. */
   doubt?: string | undefined
   /** Lines that a template writes only in some cases. */
   conditional?: ReadonlySet<number>
-  /** The first line at which a template hides a part. */
+  /** The first line at which the template inserts or omits text that could not be rendered. */
   hiddenFrom?: number | undefined
 }
 

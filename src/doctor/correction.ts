@@ -1,3 +1,6 @@
+// A correction is the fix shown with a finding: configuration lines under headings such as "#
+// Replace line 12:". This file builds corrections, and parses them back into edits for a patch.
+
 import type { Position } from './finding.js'
 
 /** A line that a correction refers to. */

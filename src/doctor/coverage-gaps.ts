@@ -1,3 +1,6 @@
+// Lists the input that doctor could not check, so that a report without findings is not mistaken
+// for a complete one.
+
 import type { SourceFile } from './analyzer.js'
 import { analyzers, rules } from './analyzers.js'
 import { matchesRule, parseIgnoreComments } from './silence.js'

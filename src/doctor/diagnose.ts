@@ -1,3 +1,6 @@
+// The core of `quorate doctor`: runs every rule, and turns each reported mistake into a finding,
+// which has a severity, is redacted for display, and may be silenced by an ignore pattern.
+
 import { describeError } from '../base/describe-error.js'
 import { groupBy } from '../base/group-by.js'
 import type { Discovery } from '../model/discovery.js'
@@ -48,6 +51,7 @@ export interface Analysis {
   hide: Redaction
 }
 
+/** From the least to the most serious. */
 const harmsByRank = [undefined, 'cuts-normal-use', 'exposes-data', 'cannot-start']
 
 const compare = <T>(a: T, b: T): number => {

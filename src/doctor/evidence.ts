@@ -1,3 +1,6 @@
+// Decides whether an error may be a false positive, for example because an haproxy or etcd file
+// serves something other than Kubernetes. Such a doubt downgrades the error to a warning.
+
 import { posix } from 'node:path'
 import type { SourceFile } from './analyzer.js'
 import type { Mistake } from './finding.js'

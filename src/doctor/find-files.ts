@@ -1,3 +1,6 @@
+// Finds the file that a configuration refers to, as in an `include`, among the files given to
+// doctor. Those are often copies, in other directories than on the host.
+
 import { posix } from 'node:path'
 import type { SourceFile } from './analyzer.js'
 
@@ -31,11 +34,11 @@ export const templateSuffix = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
 const toReversedSegments = (path: string): string[] =>
   posix.normalize(path).replace(templateSuffix, '').split('/').reverse()
 
-/** Ansible and Chef split a component's files between `templates` and `files`. */
+/** Treats `templates` and `files` as one directory, because Ansible and Chef use both. */
 const normaliseRoleDirectory = (directory: string): string =>
   directory.replace(/(^|\/)templates$/, '$1files')
 
-/** How many lines apart two parts of one file begin. */
+/** The distance in lines between two files embedded in the same outer file, or else Infinity. */
 const getLineDistance = ({ origin: a }: SourceFile, { origin: b }: SourceFile): number =>
   a && b && a.path === b.path ? Math.abs(a.line - b.line) : Number.POSITIVE_INFINITY
 
@@ -46,6 +49,12 @@ const countCommonSegments = (pattern: readonly string[], path: readonly string[]
   )
   return firstMismatch < 0 ? pattern.length : firstMismatch
 }
+
+// A file scores one point for each trailing path segment that matches.
+const noMatchScore = 0
+const exactMatchScore = Number.POSITIVE_INFINITY
+/** For a file below the referring file's directory. Less than a segment, so it only breaks ties. */
+const sameTreeBonus = 0.5
 
 /**
  * Resolves a path from a configuration against the given files, never against the disk. Copies
@@ -62,36 +71,34 @@ export const findFiles = (
     posix.isAbsolute(pattern) ? pattern : posix.join(directory, pattern),
   )
   const patternSegments = toReversedSegments(pattern)
-  const isPattern = /[*?]/.test(patternSegments[0] ?? '')
+  const isGlob = /[*?]/.test(patternSegments[0] ?? '')
 
-  const scoredFiles = files.map((file) => {
+  const getScore = (file: SourceFile): number => {
     const segments = toReversedSegments(file.path)
-    if (
+    const isExactMatch =
       segments.length === resolvedSegments.length &&
       countCommonSegments(resolvedSegments, segments) === resolvedSegments.length
-    ) {
-      return { file, score: Number.POSITIVE_INFINITY }
-    }
+    if (isExactMatch) return exactMatchScore
 
     const commonCount = file === from ? 0 : countCommonSegments(patternSegments, segments)
+    if (commonCount === 0) return noMatchScore
+
+    const matchesOnlyByName = commonCount === 1
     const isBeside =
       normaliseRoleDirectory(posix.dirname(file.path)) === normaliseRoleDirectory(directory) ||
       Number.isFinite(getLineDistance(file, from))
-    if (commonCount === 1 && (isPattern || !isBeside)) return { file, score: 0 }
+    if (matchesOnlyByName && (isGlob || !isBeside)) return noMatchScore
 
-    return {
-      file,
-      score:
-        commonCount === 0 ? 0 : commonCount + (file.path.startsWith(`${directory}/`) ? 0.5 : 0),
-    }
-  })
+    return file.path.startsWith(`${directory}/`) ? commonCount + sameTreeBonus : commonCount
+  }
 
-  const bestScore = scoredFiles.reduce((max, { score }) => Math.max(max, score), 0)
+  const scoredFiles = files.map((file) => ({ file, score: getScore(file) }))
+  const bestScore = scoredFiles.reduce((max, { score }) => Math.max(max, score), noMatchScore)
   const matches = scoredFiles
-    .filter(({ score }) => score > 0 && score === bestScore)
+    .filter(({ score }) => score > noMatchScore && score === bestScore)
     .map(({ file }) => file)
 
-  // Several copies are ambiguous. Accept only the nearest one embedded in the same script or page.
+  // Several copies are ambiguous. Accept only the nearest one embedded in the same outer file.
   if (matches.length > 1 && !/[*?]/.test(pattern)) {
     return matches
       .filter((file) => Number.isFinite(getLineDistance(file, from)))

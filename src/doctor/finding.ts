@@ -1,3 +1,6 @@
+// What doctor reports. A rule yields a `Mistake`, which becomes a `Finding` once it has its rule id
+// and severity.
+
 import type { OutageSpan } from '../model/outage-span.js'
 
 /** Lines count from 1. */

@@ -1,3 +1,6 @@
+// Works out which host each file given to doctor was copied from: `lb-1/etc/haproxy/haproxy.cfg`
+// belongs to `lb-1`.
+
 import { basename, dirname, relative, sep } from 'node:path'
 
 /** Directory names that belong to a host's configuration tree, and so are not host names. */
@@ -29,6 +32,7 @@ export const inferHostsFromPaths = (
     return segments.slice(0, configIndex < 0 ? undefined : configIndex).join(sep)
   })
 
+  // Name a host after its directory, or after the whole relative path if that name is ambiguous.
   const counts = new Map<string, number>()
   for (const directory of new Set(directories)) {
     counts.set(basename(directory), (counts.get(basename(directory)) ?? 0) + 1)

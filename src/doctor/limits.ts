@@ -9,7 +9,7 @@ export const limits = {
   nesting: 32,
   /** Included files for one configuration. */
   includes: 1000,
-  /** Configurations in one script, manifest or page. */
+  /** Configurations in one script, manifest or Markdown document. */
   embedded: 200,
   /** In one YAML document. */
   aliases: 100,

@@ -1,3 +1,5 @@
+// Reads the local files and directories given to `quorate doctor`, within the input limits.
+
 import {
   createReadStream,
   type Dirent,
@@ -23,6 +25,7 @@ interface Entry {
   stats: Stats
   /** The resolved path, if this is a symbolic link. */
   target?: string
+  /** True if the file was found in a directory instead of being named by the user. */
   isFound?: true
 }
 
@@ -85,9 +88,9 @@ const listFiles = (
     }
   }
 
-  const skipOnError = (path: string, work: () => void): void => {
+  const skipOnError = (path: string, action: () => void): void => {
     try {
-      work()
+      action()
     } catch (error) {
       skip(path, `it cannot be read: ${describeFileError(error)}`)
     }

@@ -1,3 +1,5 @@
+// Keeps passwords, tokens and keys out of doctor's output, which quotes configuration files.
+
 import { redactedValue } from '../model/discovery.js'
 
 const value = String.raw`("[^"\n]+"|'[^'\n]+'|[^\s"']\S*)`

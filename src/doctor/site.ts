@@ -1,9 +1,13 @@
+// Builds the `Site` that doctor's rules receive: the files of all hosts, each parsed on first use.
+// It also tracks which files were examined or skipped, for the report.
+
 import { describeError } from '../base/describe-error.js'
 import type { Discovery } from '../model/discovery.js'
 import type { ParsedFile, Reader, Siblings, Site, SourceFile } from './analyzer.js'
 import { findFiles } from './find-files.js'
 import { fileTooLargeReason, InputLimitError, limits } from './limits.js'
 
+/** Something that doctor could not check. `what` names it, such as a file, a line or a rule. */
 export interface Unexamined {
   what: string
   reason: string
@@ -24,7 +28,9 @@ export interface OpenSite extends Site {
 interface ParseAttempt<Config> {
   file: SourceFile
   config: Config | undefined
+  /** Files that became a part of this configuration, and so are not reported separately. */
   included: Set<SourceFile>
+  /** Files that the parser only looked up, such as a check script. */
   used: Set<SourceFile>
   skipped: Unexamined[]
 }

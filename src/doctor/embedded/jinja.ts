@@ -12,10 +12,12 @@ const toPlaceholder = (expression: string): string =>
  */
 const flattenTags = (text: string): string =>
   text.replace(/\{#.{0,2000}?#\}|\{%.{0,500}?%\}|\{\{.{0,500}?\}\}/gs, (tag) => {
+    // `{% set %}` serves as a statement without output.
     const paddingLines = '\n{% set %}'.repeat(tag.split('\n').length - 1)
     return `${tag.startsWith('{#') ? '{% set %}' : tag.replace(/\r?\n/g, ' ')}${paddingLines}`
   })
 
+/** `hidden` blocks, such as `else` branches and macros, are left out of the sample. */
 type BlockKind = 'for' | 'if' | 'hidden'
 
 /** The kind of block that a Jinja keyword opens, if any. */

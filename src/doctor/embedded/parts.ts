@@ -1,6 +1,9 @@
+// Finds text that may be a configuration file inside another file: shell here-documents, YAML
+// literal blocks and Markdown code blocks.
+
 import { checkNesting } from '../limits.js'
 
-/** Lines of a script, a manifest or a page that may be a file of their own. */
+/** Lines of a script, a manifest or a Markdown document that may be a file of their own. */
 export interface EmbeddedPart {
   /** The path to which it is written, if that is known. */
   name: string | undefined

@@ -1,3 +1,6 @@
+// Prepares doctor's input: extracts configurations embedded in scripts, manifests and Markdown, and
+// renders templates. The `origin` of each resulting file points back to the file that it came from.
+
 import type { Discovery } from '../../model/discovery.js'
 import type { SourceFile } from '../analyzer.js'
 import { analyzers } from '../analyzers.js'
@@ -73,6 +76,7 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
   return relevantParts.map(
     ({ part: { line, isExcerpt }, file: { path, text }, isConfiguration }) => ({
       path,
+      // Pad with empty lines, so that line numbers match the outer file.
       text: isConfiguration ? '\n'.repeat(line - 1) + text : text,
       isFound: true,
       origin: {

@@ -1,3 +1,5 @@
+// Extracts etcd's flags and environment from a `docker run` command or a Compose file.
+
 import { posix } from 'node:path'
 import type { SourceFile } from '../analyzer.js'
 import { type Invocation, parseFlagArguments, splitArguments } from '../formats/command-line.js'

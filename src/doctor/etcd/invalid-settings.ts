@@ -1,3 +1,6 @@
+// Doctor rules for etcd settings that are malformed or contradict each other, which usually makes
+// etcd exit at startup.
+
 import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 import { booleanFlags, formatSetting } from '../formats/command-line.js'
@@ -187,7 +190,7 @@ const findTypographicMistakes = (member: MemberConfig): Mistake[] => {
   ]
 }
 
-function* findConflictingSettings(member: MemberConfig): Iterable<Mistake> {
+function* findMissingAdvertiseUrls(member: MemberConfig): Iterable<Mistake> {
   const { flags } = member
   const clientUrls = flags.get('listen-client-urls')
   if (clientUrls && member.form !== 'yaml' && isFlagUnset(member, 'advertise-client-urls')) {
@@ -197,7 +200,10 @@ function* findConflictingSettings(member: MemberConfig): Iterable<Mistake> {
       formatSetting(member, 'advertise-client-urls', clientUrls.value),
     )
   }
+}
 
+function* findMissingTlsFiles(member: MemberConfig): Iterable<Mistake> {
+  const { flags } = member
   for (const [name, prefix] of [
     ['listen-client-urls', ''],
     ['listen-peer-urls', 'peer-'],
@@ -206,13 +212,13 @@ function* findConflictingSettings(member: MemberConfig): Iterable<Mistake> {
     const missing = [`${prefix}cert-file`, `${prefix}key-file`].filter((flag) =>
       isFlagUnset(member, flag),
     )
-    const isAutomatic =
+    const usesAutoTls =
       flags.has(`${prefix}auto-tls`) &&
       parseGoBoolean(flags.get(`${prefix}auto-tls`)?.value) !== false
     if (
       setting &&
       missing.length > 0 &&
-      !isAutomatic &&
+      !usesAutoTls &&
       getMemberUrls(member, name).some(({ scheme }) => scheme === 'https')
     ) {
       yield buildStartupMistake(
@@ -222,7 +228,11 @@ function* findConflictingSettings(member: MemberConfig): Iterable<Mistake> {
       )
     }
   }
+}
 
+function* findSharedListenAddress(member: MemberConfig): Iterable<Mistake> {
+  const { flags } = member
+  const clientUrls = flags.get('listen-client-urls')
   const peerAddresses = new Set(
     getMemberUrls(member, 'listen-peer-urls').map(({ host, port }) => `${host}:${port}`),
   )
@@ -236,7 +246,10 @@ function* findConflictingSettings(member: MemberConfig): Iterable<Mistake> {
       '# Use port 2379 for clients and port 2380 for peers.',
     )
   }
+}
 
+function* findInvalidElectionTimeout(member: MemberConfig): Iterable<Mistake> {
+  const { flags } = member
   const getMilliseconds = (name: string, defaultMs: number): number =>
     isFlagUnset(member, name) ? defaultMs : Number(getMemberValue(member, name))
 
@@ -277,7 +290,10 @@ heartbeats. It also exits if a command-line argument belongs to no flag.`,
         }
       }
 
-      yield* findConflictingSettings(member)
+      yield* findMissingAdvertiseUrls(member)
+      yield* findMissingTlsFiles(member)
+      yield* findSharedListenAddress(member)
+      yield* findInvalidElectionTimeout(member)
     }
   },
 }
@@ -291,7 +307,7 @@ export const commentInValue: Rule = {
       for (const [name, setting] of member.flags) {
         if (!setting.comment || member.typographic.includes(name)) continue
 
-        // Directly after a URL, the comment is a valid fragment.
+        // After a quoted URL, the comment becomes a valid URL fragment, so etcd still starts.
         const isUrl = urlListFlags.test(name) || name === 'initial-cluster'
         const isFatal =
           numericFlags.test(name) ||

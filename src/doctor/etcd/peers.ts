@@ -1,3 +1,6 @@
+// Doctor rules for etcd's bootstrap settings: member names, peer URLs and initial-cluster must
+// agree. A founder is a member that bootstraps the cluster instead of joining an existing one.
+
 import type { Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import type { Mistake } from '../finding.js'
@@ -43,7 +46,7 @@ const buildMistake = (
       ],
 })
 
-/** Two names, or a name and an address, can stand for the same host. */
+/** Host names may be aliases of each other, so different hosts count only if both are addresses. */
 const certainlyDiffer = (a: Url, b: Url): boolean =>
   a.scheme !== b.scheme ||
   a.port !== b.port ||
@@ -86,7 +89,7 @@ const findEntryMistake = (member: MemberConfig): Mistake | undefined => {
   if (name === undefined) return undefined
 
   const advertisedUrls = getMemberUrls(member, advertiseFlag)
-  const owner = advertisedUrls.map(({ text }) => nameByUrl.get(text)).find(Boolean)
+  const nameAtAdvertisedUrl = advertisedUrls.map(({ text }) => nameByUrl.get(text)).find(Boolean)
   const listedUrls = peers.flatMap((peer) => (peer.name === name && peer.url ? peer.url : []))
   if (listedUrls.length === 0) {
     return buildMistake(
@@ -94,20 +97,20 @@ const findEntryMistake = (member: MemberConfig): Mistake | undefined => {
       'name',
       `initial-cluster has no member with the name "${name}".`,
       exitsAtStartup,
-      owner ?? peers[0]?.name ?? '',
+      nameAtAdvertisedUrl ?? peers[0]?.name ?? '',
     )
   }
 
   if ((member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'new') return undefined
 
   const expectedUrls = listedUrls.map(({ text }) => text).join()
-  if (owner && owner !== name) {
+  if (nameAtAdvertisedUrl && nameAtAdvertisedUrl !== name) {
     return buildMistake(
       member,
       advertiseFlag,
-      `${name} advertises the URL that initial-cluster gives to ${owner}.`,
+      `${name} advertises the URL that initial-cluster gives to ${nameAtAdvertisedUrl}.`,
       exitsAtStartup,
-      `# Name this member ${owner}, or give it the address of ${name} everywhere: ${expectedUrls}`,
+      `# Name this member ${nameAtAdvertisedUrl}, or give it the address of ${name} everywhere: ${expectedUrls}`,
     )
   }
 

@@ -1,3 +1,5 @@
+// The doctor rule for an etcd cluster that cannot survive losing a member, or has an even size.
+
 import type { Rule, Site } from '../analyzer.js'
 import { formatSetting } from '../formats/command-line.js'
 import { locateSetting } from '../formats/setting.js'
@@ -12,7 +14,9 @@ import {
 } from './member.js'
 import type { MemberConfig } from './reader.js'
 
-/** `isSectionCertain` is false if members may have joined that the files do not show. */
+/**
+ * Counts the members. `isCertain` is false if others may have joined that the files do not show.
+ */
 const estimateClusterSize = (
   site: Site,
   member: MemberConfig,
@@ -34,7 +38,7 @@ const estimateClusterSize = (
 
   const initialCluster = member.flags.get('initial-cluster')
   if (initialCluster) {
-    // A placeholder can stand for a name or an address, or for further entries.
+    // A placeholder may expand to further entries, so count only a list of complete NAME=URL pairs.
     const peers = parseInitialCluster(initialCluster.value)
     if (
       peers.length === 0 ||

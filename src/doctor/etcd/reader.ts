@@ -1,3 +1,6 @@
+// Normalises the ways to configure etcd (systemd unit, environment file, YAML, static pod,
+// container) into one `MemberConfig` for doctor's rules.
+
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import type { Invocation } from '../formats/command-line.js'
 import {
@@ -26,7 +29,7 @@ export interface MemberConfig extends Invocation {
   flags: Map<string, Variable>
   /** Flags that a variable sets too. */
   flagsSetTwice: string[]
-  /** kubeadm lists only the members that existed when this one joined. */
+  /** If true, initial-cluster lists only the members that existed when this one joined. */
   isManagedByKubeadm: boolean
   syntaxError?: Setting
   /** Settings with typographic quotes or punctuation. `flags` has them in corrected form. */
@@ -48,7 +51,7 @@ const isUnit = (file: SourceFile): boolean =>
 const isPod = (file: SourceFile): boolean =>
   /etcd["']?(\s|,|$)/.test(file.text) && mentionsKind(file, 'Pod')
 
-// Installers use the same names in lower case for their own variables.
+// Require upper-case `ETCD_`, because installers use the lower-case names for their own variables.
 const isEtcdEnvironmentFile = (file: SourceFile): boolean =>
   file.text.includes('ETCD_') && variablePattern.test(file.text) && isEnvironmentFile(file)
 

@@ -1,3 +1,5 @@
+// Doctor's etcd analyzer, and its rules for TLS, listen addresses, election timing and data safety.
+
 import { etcdElectionMs } from '../../config/outage/etcd.js'
 import type { Analyzer, Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
@@ -174,6 +176,7 @@ be about ten times the round trip between members, and the default of 1000 ms fi
       const electionMs = Number(setting?.value)
       const heartbeatMs = Number(getMemberValue(member, 'heartbeat-interval') ?? 100)
       const span = etcdElectionMs({ etcd: { electionMs, heartbeatMs } })
+      // etcd rejects a timeout above 50 s, which the rule etcd/broken reports.
       if (!setting || !(span.highMs > seriousOutageMs / 2) || electionMs > 50_000) continue
 
       yield {
@@ -204,11 +207,10 @@ const unsafeData: Rule = {
 memory or in a temporary directory lose confirmed writes when the machine restarts.`,
   *check(site) {
     for (const member of listConfiguredMembers(site)) {
-      const [forceNewCluster, noSync, directory] = [
-        'force-new-cluster',
-        'unsafe-no-fsync',
-        'data-dir',
-      ].map((name) => member.flags.get(name))
+      const forceNewCluster = member.flags.get('force-new-cluster')
+      const noSync = member.flags.get('unsafe-no-fsync')
+      const directory = member.flags.get('data-dir')
+
       if (forceNewCluster && parseGoBoolean(forceNewCluster.value)) {
         yield {
           ...locateSetting(forceNewCluster),

@@ -1,3 +1,6 @@
+// Parses the command lines of etcd and Kubernetes components. Every flag keeps its file and line,
+// so that doctor can point to it.
+
 import { posix } from 'node:path'
 import type { SourceFile } from '../analyzer.js'
 import type { Variable } from './environment-file.js'
@@ -67,8 +70,8 @@ export const booleanFlags =
   /^(((peer-)?(client-cert-auth|auto-tls))|force-new-cluster|unsafe-no-fsync|strict-reconfig-check|pre-vote|debug|enable-(v2|pprof|grpc-gateway)|leader-elect|anonymous-auth|allow-privileged)$/
 
 /**
- * Reads `--name=value`, `--name value` and `-name`. An unexpanded variable can stand for
- * any flags.
+ * Reads `--name=value`, `--name value` and `-name`. An unexpanded variable can stand for any flags,
+ * so it makes the result incomplete.
  */
 export const parseFlagArguments = (
   args: readonly Setting[],

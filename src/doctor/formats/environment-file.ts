@@ -32,6 +32,7 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
     const parts: string[] = []
 
     if (quote) {
+      // A quoted value continues over line breaks until its closing quote.
       const closingQuote = quote === '"' ? /(?<!\\)"/ : /'/
       for (
         rest = rest.slice(1);
@@ -45,6 +46,7 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
       parts.push(rest.slice(0, quoteIndex))
       rest = rest.slice(quoteIndex + 1)
     } else {
+      // An unquoted value continues while its lines end in a backslash.
       for (; rest.endsWith('\\') && i + 1 < lines.length; rest = lines[++i] ?? '') {
         parts.push(`${rest}\n`)
       }
@@ -56,7 +58,7 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
       parts.join('').replaceAll('\\"', '"') +
       (quote ? tail.trimStart().replace(/^(["'])(.*)\1$/, '$2') : tail)
 
-    // A file with `export` is for a shell, which supports trailing comments.
+    // A file with `export` is for a shell, which supports trailing comments, so none is flagged.
     variables.set(name, {
       value,
       file,

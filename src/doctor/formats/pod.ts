@@ -17,10 +17,12 @@ export const listHostNetworkContainers = (file: SourceFile, document: YamlValue)
   if ((kind !== 'Pod' && kind !== 'DaemonSet') || pod.get('hostNetwork').text !== 'true') return []
 
   return pod.get('containers').items.map((spec): Container => {
-    const [command = [], args = []] = ['command', 'args'].map((key) =>
-      spec.get(key).items.flatMap((item) => item.setting ?? []),
-    )
+    const getList = (key: string): Setting[] =>
+      spec.get(key).items.flatMap((item) => item.setting ?? [])
+    const command = getList('command')
+    const args = getList('args')
 
+    // Without `command`, the image name (less its tag and digest) identifies the binary.
     const image: Setting = {
       value: (spec.get('image').text ?? '').replace(/(@.*|:[^/:]*)$/, '').replace(/:[^/:]*$/, ''),
       file,
@@ -40,7 +42,8 @@ export const listHostNetworkContainers = (file: SourceFile, document: YamlValue)
     )
 
     const invocation = parseInvocation([...(command.length > 0 ? command : [image]), ...args])
-    // An image's entrypoint can add flags and accept positional arguments.
+    // An image's entrypoint can add flags and accept positional arguments, so the flags are fully
+    // known only with an explicit `command`.
     const isComplete =
       invocation.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0
 

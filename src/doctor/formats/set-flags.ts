@@ -1,3 +1,6 @@
+// Builds corrections (the fixes shown with doctor's findings) that set or remove flags, in the
+// syntax of the file: systemd unit, environment file, pod manifest or YAML.
+
 import { createEdits } from '../correction.js'
 import { formatSetting, type Invocation } from './command-line.js'
 import { getSourceLines, type Setting } from './setting.js'
@@ -78,16 +81,12 @@ export const setFlags = (
     const key = `${setting?.line} ${setting?.file.path}`
     const earlierChange = changedLines.get(key)
 
-    // Several settings can share a line.
-    const line =
-      setting &&
-      replaceSettingValue(
-        earlierChange
-          ? { ...setting, file: { path: '', text: earlierChange.line }, line: 1 }
-          : setting,
-        name,
-        value,
-      )
+    // Several settings can share a line, so build on any earlier change to it.
+    const currentSetting =
+      setting && earlierChange
+        ? { ...setting, file: { path: '', text: earlierChange.line }, line: 1 }
+        : setting
+    const line = currentSetting && replaceSettingValue(currentSetting, name, value)
 
     if (setting && line) {
       changedLines.set(key, { setting, line })

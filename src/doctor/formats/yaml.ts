@@ -1,3 +1,6 @@
+// Reads YAML with line numbers for doctor. Kubernetes and etcd use Go's more lenient parser, so a
+// syntax error is reported only if that parser would reject the file too.
+
 import {
   type Document,
   isAlias,
@@ -108,8 +111,8 @@ export interface YamlFile {
 }
 
 /**
- * Estimates the depth from indentation and brackets, because the parser is slow on a deep
- * document.
+ * Throws InputLimitError for deep nesting, on which the parser is slow. The depth is estimated from
+ * indentation and brackets.
  */
 const checkDepth = (file: SourceFile): void => {
   const indents: number[] = []
@@ -157,12 +160,12 @@ const errorDescriptions: Partial<Record<YAMLError['code'], string>> = {
 }
 
 /**
- * Go's parser needs no space before a comment, and accepts any indentation within quotes and
- * brackets.
+ * Go's parser needs no space before a comment, so this error is ignored.
  */
 const isCommentWithoutSpace = ({ message }: YAMLError): boolean =>
   message.startsWith('Comments must be separated')
 
+// Go accepts any indentation within quotes and brackets, so these errors need a second check.
 const isOpenQuote = ({ message }: YAMLError): boolean => /^Missing closing .quote/.test(message)
 const isOpenBracket = ({ message }: YAMLError): boolean => /^Flow (map|sequence)/.test(message)
 

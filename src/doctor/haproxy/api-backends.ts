@@ -1,3 +1,6 @@
+// Finds the backends of an haproxy configuration that serve the Kubernetes API, and resolves their
+// effective listeners, servers, health checks and timeouts for doctor's rules.
+
 import { normaliseListenAddress } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
@@ -38,6 +41,7 @@ export interface ApiBackend extends Backend {
   idle: Line | undefined
   /** False if a template or a condition can change its settings. Such frontends are left out. */
   isCertain: boolean
+  /** The same backend in the proxy-independent form that nginx shares. */
   summary: ApiProxy
 }
 
@@ -92,6 +96,7 @@ export const listUsedBackends = (config: HaproxyConfig): Backend[] => {
     .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasUnknownName)
 }
 
+/** Collects the names and ports from which `selectApiBackends` guesses what a backend serves. */
 export const collectBackendClues = ({ section, frontends, servers }: Backend): BackendClues => {
   const listenPorts = frontends.flatMap(listFrontendListeners).map(({ port }) => port)
   return {
@@ -242,6 +247,24 @@ const summarise = (
   }
 }
 
+const toApiBackend = (config: HaproxyConfig, candidate: Backend): ApiBackend => {
+  const { section, servers } = candidate
+  const frontends = candidate.frontends.filter(
+    (frontend) => frontend === section || isSectionCertain(frontend),
+  )
+  const backend = { ...candidate, frontends }
+  const checks = new Map(servers.map((server) => [server, resolveCheck(config, section, server)]))
+
+  return {
+    ...backend,
+    config,
+    checks,
+    idle: findIdleTimeout(backend).line,
+    isCertain: isSectionCertain(section),
+    summary: summarise(config, backend, checks),
+  }
+}
+
 const cache = new WeakMap<HaproxyConfig, ApiBackend[]>()
 
 /** The backends of a configuration that serve the Kubernetes API. */
@@ -249,27 +272,7 @@ export const listApiBackends = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
     cache.get(config) ??
     selectApiBackends(listUsedBackends(config), collectBackendClues, config.apiNames).map(
-      (candidate) => {
-        const backend = {
-          ...candidate,
-          frontends: candidate.frontends.filter(
-            (frontend) => frontend === candidate.section || isSectionCertain(frontend),
-          ),
-        }
-
-        const checks = new Map(
-          backend.servers.map((server) => [server, resolveCheck(config, backend.section, server)]),
-        )
-
-        return {
-          ...backend,
-          config,
-          checks,
-          idle: findIdleTimeout(backend).line,
-          isCertain: isSectionCertain(backend.section),
-          summary: summarise(config, backend, checks),
-        }
-      },
+      (candidate) => toApiBackend(config, candidate),
     )
 
   cache.set(config, backends)

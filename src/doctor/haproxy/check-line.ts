@@ -1,3 +1,5 @@
+// Finds the syntax errors that haproxy would report for a single line, and suggests corrections.
+
 import { findNearestWord } from '../../base/nearest-word.js'
 import { describeInvalidEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
@@ -7,7 +9,7 @@ import * as keywords from './keywords.js'
 import { parseHaproxyEndpoint, parseServerOptions, type ServerOption } from './servers.js'
 import { parseHaproxyTime } from './tokens.js'
 
-/** `unknown` is a keyword that a later version of haproxy may have. */
+/** An error, an `unknown` keyword that a later haproxy may have, or undefined for a valid line. */
 export type LineVerdict = Omit<ProxyConfigError, 'at'> | { unknown: string } | undefined
 
 const withWord = ({ raw }: Line, index: number, word: string): string =>
@@ -102,11 +104,11 @@ const checkServerOptions = (line: Line): LineVerdict => {
   return undefined
 }
 
-const checkServer = (line: Line, kind: string): LineVerdict => {
+const checkServer = (line: Line, sectionKind: string): LineVerdict => {
   const [, name = '', address] = line.words
-  if (kind === 'defaults' || kind === 'frontend') {
+  if (sectionKind === 'defaults' || sectionKind === 'frontend') {
     return {
-      message: `A ${kind} section cannot have servers`,
+      message: `A ${sectionKind} section cannot have servers`,
       correction: `# Move line ${line.at.line} to a backend.`,
     }
   }
@@ -124,9 +126,9 @@ const checkServer = (line: Line, kind: string): LineVerdict => {
     : checkServerOptions(line)
 }
 
-const checkBind = (line: Line, kind: string): LineVerdict => {
-  if (kind === 'backend') return undefined
-  if (kind === 'defaults') {
+const checkBind = (line: Line, sectionKind: string): LineVerdict => {
+  if (sectionKind === 'backend') return undefined
+  if (sectionKind === 'defaults') {
     return {
       message: 'A defaults section cannot listen',
       correction: `# Move line ${line.at.line} to a frontend.`,
@@ -163,31 +165,32 @@ const checkWord = (
     ? undefined
     : reportUnknownWord(line, index, category, validWords)
 
-const checksByKeyword: ReadonlyMap<string, (line: Line, kind: string) => LineVerdict> = new Map([
-  [
-    'timeout',
-    (line: Line) =>
-      checkWord(line, 1, 'timeout', keywords.timeouts) ??
-      checkTime(line, 2) ??
-      checkLength(line, 3),
-  ],
-  ['mode', (line) => checkWord(line, 1, 'mode', keywords.modes) ?? checkLength(line, 2)],
-  ['option', (line) => checkWord(line, 1, 'option', keywords.options)],
-  [
-    'balance',
-    (line) =>
-      line.words.length > 1 ? checkWord(line, 1, 'algorithm', keywords.algorithms) : undefined,
-  ],
-  ['default-server', checkServerOptions],
-  ['server', checkServer],
-  ['bind', checkBind],
-])
+const checksByKeyword: ReadonlyMap<string, (line: Line, sectionKind: string) => LineVerdict> =
+  new Map([
+    [
+      'timeout',
+      (line: Line) =>
+        checkWord(line, 1, 'timeout', keywords.timeouts) ??
+        checkTime(line, 2) ??
+        checkLength(line, 3),
+    ],
+    ['mode', (line) => checkWord(line, 1, 'mode', keywords.modes) ?? checkLength(line, 2)],
+    ['option', (line) => checkWord(line, 1, 'option', keywords.options)],
+    [
+      'balance',
+      (line) =>
+        line.words.length > 1 ? checkWord(line, 1, 'algorithm', keywords.algorithms) : undefined,
+    ],
+    ['default-server', checkServerOptions],
+    ['server', checkServer],
+    ['bind', checkBind],
+  ])
 
 /**
  * Validates one line of a proxy section. All keywords are checked, but values only where they
  * affect a backend's availability.
  */
-export const checkLine = (line: Line, kind: string): LineVerdict => {
+export const checkLine = (line: Line, sectionKind: string): LineVerdict => {
   const keyword = line.words[0] ?? ''
   if (line.words.some(hasPlaceholder)) return undefined
   if (!keywords.proxyKeywords.has(keyword)) {
@@ -197,5 +200,5 @@ export const checkLine = (line: Line, kind: string): LineVerdict => {
     ])
   }
 
-  return checksByKeyword.get(keyword)?.(line, kind)
+  return checksByKeyword.get(keyword)?.(line, sectionKind)
 }

@@ -1,3 +1,5 @@
+// Finds haproxy errors that involve several lines, such as duplicate names and missing backends.
+
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import type { ProxyConfigError } from '../proxy/rule.js'
 import {
@@ -13,6 +15,7 @@ import {
 } from './config.js'
 import { listBackendServers } from './servers.js'
 
+/** True if no template or condition can change the settings of the section or its defaults. */
 export const isSectionCertain = (section: Section): boolean =>
   getInheritanceChain(section).every(({ uncertain }) => !uncertain)
 

@@ -15,6 +15,7 @@ const evaluate = (words: readonly string[], environment: ReadonlyMap<string, str
 
 /** Tracks `.if`, `.elif`, `.else` and `.endif` (manual, section 2.4). */
 export class Conditions {
+  /** `isActive` is about the current branch. `taken` says whether any branch has matched so far. */
   private readonly openBlocks: { line: number; isActive: Truth; taken: Truth }[] = []
 
   /** Whether haproxy reads the current line. */

@@ -1,3 +1,5 @@
+// The parsed form of an haproxy configuration, and lookups that follow inheritance from `defaults`.
+
 import type { Position } from '../finding.js'
 import type { ProxyConfigError } from '../proxy/rule.js'
 import type { TokenizedLine } from './tokens.js'
@@ -24,6 +26,7 @@ export interface Section {
 export interface HaproxyConfig {
   global: Line[]
   sections: Section[]
+  /** The errors for which haproxy would reject the file. */
   refusals: ProxyConfigError[]
   /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]
@@ -31,7 +34,7 @@ export interface HaproxyConfig {
   isFragment: boolean
 }
 
-/** The lines of a section that start with these words. */
+/** The lines of a section that start with these words, without inherited ones. */
 export const findOwnLines = (section: Pick<Section, 'lines'>, ...prefix: string[]): Line[] =>
   section.lines.filter(({ words }) => prefix.every((word, i) => words[i] === word))
 

@@ -1,3 +1,6 @@
+// Derives a server's effective haproxy health check from its options, its backend's `option`,
+// `http-check` and `tcp-check` lines, and haproxy's defaults.
+
 import type { ProxyCheck } from '../proxy/summary.js'
 import {
   findEffectiveLine,

@@ -1,3 +1,7 @@
+// Parses haproxy.cfg, or a template of it, for doctor. Errors for which haproxy would reject the
+// file are collected in `refusals`. A section that depends on a template or an unresolved `.if` is
+// marked uncertain, so that rules skip it.
+
 import { posix } from 'node:path'
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import { checkNesting } from '../limits.js'
@@ -47,7 +51,7 @@ class Parser {
     const texts = file.text.split('\n').map(replaceInlineStatements)
     const toPosition = (line: number) => ({ file: file.path, line })
     if (file.text.startsWith('\uFEFF')) {
-      this.refuse(
+      this.addError(
         { at: toPosition(1) },
         'The file starts with a byte order mark',
         '# Save the file as UTF-8 without it.',
@@ -66,7 +70,7 @@ class Parser {
 
     const { unclosedLine } = this.conditions
     if (unclosedLine) {
-      this.refuse(
+      this.addError(
         { at: toPosition(unclosedLine) },
         '.if has no .endif',
         '# Add .endif where the block ends.',
@@ -74,7 +78,7 @@ class Parser {
     }
 
     if (texts.at(-1) !== '' && !hasPlaceholder(file.text)) {
-      this.refuse(
+      this.addError(
         { at: toPosition(texts.length) },
         'The last line has no line break',
         '# Add a line break at the end of the file.',
@@ -83,7 +87,7 @@ class Parser {
     }
   }
 
-  private refuse(
+  private addError(
     { at }: Pick<Line, 'at'>,
     message: string,
     correction: string,
@@ -128,7 +132,7 @@ class Parser {
 
     if (/^\.[a-z]/.test(keyword)) {
       if (!this.conditions.read(line.words, line.at.line, this.environment)) {
-        this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
+        this.addError(line, `${keyword} has no .if`, '# Remove the line.')
       }
       return
     }
@@ -140,9 +144,9 @@ class Parser {
     } else if (this.conditions.active === 'unknown') {
       this.markUncertain(line, 'a condition depends on the build or environment of haproxy')
     } else if (line.fault && !hasPlaceholder(text)) {
-      this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
+      this.addError(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
     } else if (this.current === undefined) {
-      this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
+      this.addError(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
     } else if (this.current === 'global') {
       this.readGlobal(line)
     } else if (this.current !== 'other') {
@@ -191,7 +195,7 @@ class Parser {
     }
 
     checkCount(this.config.sections.push(section), 'sections')
-    if (name === '') this.refuse(line, `${kind} needs a name`, `${kind} NAME`)
+    if (name === '') this.addError(line, `${kind} needs a name`, `${kind} NAME`)
 
     // Before 1.6, an address could follow the name.
     if (kind !== 'backend' && rest[0]?.includes(':')) {
@@ -209,7 +213,7 @@ class Parser {
     if (setsVariable && value.length < 1000) this.environment.set(name, value)
 
     if (keyword === 'nbproc') {
-      this.refuse(
+      this.addError(
         line,
         'nbproc no longer exists',
         `# Remove line ${line.at.line}.`,
@@ -218,7 +222,7 @@ class Parser {
     }
 
     if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword)) {
-      this.refuse(
+      this.addError(
         line,
         `${keyword} cannot be in the global section`,
         `# Move line ${line.at.line} to the section of a proxy or to defaults.`,
@@ -241,7 +245,7 @@ class Parser {
     checkCount(section.lines.push(updatedLine), 'lines in one section')
     this.usesIndentation ||= isIndented
     if (since) {
-      this.refuse(
+      this.addError(
         line,
         `${keyword} no longer exists`,
         replacement ? updatedLine.raw.join(' ') : `# Replace or remove line ${line.at.line}.`,
@@ -274,7 +278,7 @@ const headerPattern =
 const directivePattern =
   /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{#\n]*(?:$|#|\{[{ ])/m
 
-/** A manual, a script or a manifest that quotes a configuration does not start with a section. */
+/** Requires a section at the start, to exclude documents and scripts that quote a configuration. */
 const recognises = ({ path, text }: SourceFile): boolean => {
   const content = text.replace(/^\uFEFF/, '')
   if (!headerPattern.test(content) || !directivePattern.test(content)) return false
@@ -308,6 +312,7 @@ const findMainFile = (file: SourceFile, siblings: Siblings): SourceFile | undefi
 }
 
 const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined => {
+  // The main file is read only for its settings. Its own parse reports its skipped lines.
   let reportsSkips = false
   const parser = new Parser((line, reason) => reportsSkips && siblings.skip(file, line, reason))
   const mainFile = findMainFile(file, siblings)

@@ -20,6 +20,7 @@ export class TemplateBranches {
   read(text: string): boolean {
     const keywords = [...text.matchAll(statementPattern)].map(([, keyword = 'for']) => keyword)
     for (const keyword of keywords) {
+      // `end` closes a block. `else`, `elif` and `elsif` close one branch and open the next.
       if (keyword.startsWith('e')) this.openBlocks.pop()
       if (keyword !== 'end') {
         this.openBlocks.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)

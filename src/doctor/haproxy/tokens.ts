@@ -1,3 +1,5 @@
+// Splits haproxy configuration lines into words, and parses haproxy's time values.
+
 import { findPlaceholderEnd } from '../proxy/placeholder.js'
 
 export interface TokenizedLine {
@@ -50,6 +52,9 @@ const expandVariable = (
   return [value, reference.length]
 }
 
+/**
+ * Reads one character, escape, variable or placeholder. Returns its value and its source length.
+ */
 const readPiece = (
   text: string,
   start: number,

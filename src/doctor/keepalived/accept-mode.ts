@@ -1,3 +1,6 @@
+// VRRP accept mode. With `no_accept` or strict mode, keepalived drops packets for the virtual IP on
+// the machine that holds it, unless that machine has priority 255.
+
 import { confirmFirst, type Located } from '../correction.js'
 import type { Balancer } from './balancers.js'
 import { type Block, findLastBlock, listBlockEntries } from './blocks.js'
@@ -7,6 +10,7 @@ import { createBlockEdits } from './edits.js'
 export const findDroppingLines = ({ instance, config }: Balancer): Block[] => {
   const lines = instance.block.children
   const globals = listBlockEntries(config.top, 'global_defs')
+  // `vrrp_iptables` without a chain name turns the firewall rules off.
   if (findLastBlock(globals, 'vrrp_iptables')?.words.length === 1) return []
 
   const causes = [findLastBlock(lines, 'no_accept')]

@@ -1,3 +1,7 @@
+// The input of doctor's keepalived rules: each VRRP instance, joined with the proxies on its host
+// and with its peers. For loose files, heuristics decide which instances belong together and
+// whether their virtual IP serves the Kubernetes API.
+
 import { posix } from 'node:path'
 import type { LiveHost } from '../../model/discovery.js'
 import type { VrrpTimes } from '../../virtual-ip/keepalived/outages.js'
@@ -15,6 +19,7 @@ export interface Balancer {
   file: SourceFile
   config: ParsedKeepalivedConfig
   instance: Instance
+  /** The host's runtime state. Undefined if only files were given. */
   live: LiveHost | undefined
   /** The API proxies configured on the same host. */
   proxies: ApiProxy[]
@@ -117,6 +122,7 @@ export const areOnDifferentMachines = (a: Balancer, b: Balancer): boolean => {
  * their location, file names or settings show that they belong together.
  */
 export const findDoubtAboutPair = (a: Balancer, b: Balancer): string | undefined => {
+  // Paths that differ only in a role or a number, such as lb-1 and lb-2, suggest a pair.
   const [pathA, pathB] = [a, b].map(({ file }) =>
     (file.origin?.path ?? file.path).replace(
       /master|backup|slave|primary|secondary|standby|(?<![\d.])\d+(?![\d.]?\d)/gi,
@@ -135,7 +141,7 @@ export const findDoubtAboutPair = (a: Balancer, b: Balancer): string | undefined
   return 'Nothing shows that the two files belong to one cluster.'
 }
 
-/** Comparisons take quadratic time. */
+/** Further instances are ignored, because finding peers takes quadratic time. */
 const maxInstances = 500
 
 const cache = new WeakMap<Site, Balancer[]>()
@@ -143,7 +149,7 @@ const cache = new WeakMap<Site, Balancer[]>()
 export const listProxiesOnHost = (site: Site, host: string | undefined): ApiProxy[] =>
   listApiProxies(site).flatMap(({ file, proxy }) => (file.host === host ? [proxy] : []))
 
-/** All VRRP instances of a site. */
+/** Lists the VRRP instances of all hosts. */
 export const listVrrpBalancers = (site: Site): Balancer[] => {
   const cached = cache.get(site)
   if (cached) return cached
@@ -213,8 +219,8 @@ export const describePeer = ({ config, file }: Balancer): string =>
   (file.origin ? `line ${file.origin.line} of ${file.path}` : (file.host ?? file.path))
 
 /**
- * The standby with the highest priority takes over. If no peer is known, its priority is assumed to
- * be near this one.
+ * Returns the VRRP parameters that determine the failover time. The standby with the highest
+ * priority takes over. If no peer is known, its priority is assumed to be near this one.
  */
 export const getTakeoverTimes = (
   { instance, peers }: Balancer,

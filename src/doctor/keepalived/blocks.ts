@@ -1,3 +1,5 @@
+// Builds the tree of blocks from the lines of keepalived.conf, and looks up settings in it.
+
 import { checkNesting } from '../limits.js'
 import type { Line } from './lines.js'
 

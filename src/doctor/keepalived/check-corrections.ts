@@ -1,3 +1,7 @@
+// Builds the fixes that doctor suggests for keepalived's health checks (`vrrp_script`). A check
+// that always fails would remove the virtual IP from every balancer, so a fix that activates a
+// check first asks the user to test it.
+
 import type { Site } from '../analyzer.js'
 import { confirmFirst, type Located } from '../correction.js'
 import { findAnonymousRefusal } from '../kubernetes/anonymous-auth.js'

@@ -1,3 +1,6 @@
+// Guesses from the source of a keepalived check script whether it sends a real request, or only
+// tests that a process or port exists.
+
 import type { CheckKind } from './summary.js'
 
 /** What a check script does, as far as its source shows. */

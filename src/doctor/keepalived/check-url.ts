@@ -1,3 +1,5 @@
+// Chooses the local URL for a keepalived health check that doctor suggests.
+
 import { isIP } from 'node:net'
 import type { Site } from '../analyzer.js'
 import { listApiProxies } from '../proxy/api-proxies.js'
@@ -52,7 +54,10 @@ const findUnassignedProxies = (site: Site): ApiProxy[] => {
     .filter(({ listeners }) => listeners.length > 0)
 }
 
-/** Undefined if the proxies disagree. All backends of one file are served by one process. */
+/**
+ * Undefined if the proxies disagree. One URL per file is enough, since one process serves all its
+ * backends.
+ */
 const findCommonUrl = (balancer: Balancer, proxies: readonly ApiProxy[]): string | undefined => {
   const urlByFile = new Map<string, string | undefined>()
   for (const proxy of proxies) {

@@ -1,3 +1,5 @@
+// Parses keepalived's health checks: their definitions, and the `track_*` entries that use them.
+
 import type { Siblings } from '../analyzer.js'
 import {
   type Block,
@@ -15,8 +17,9 @@ export interface CheckDefinition extends VrrpCheck, Pick<ScriptBehaviour, 'stops
   block: Block
   /** The value of `script`, with the text of the file that it runs. */
   text: string
+  /** The path of the script or binary that the check runs. */
   program: string | undefined
-  /** No placeholder hides its numbers. */
+  /** True for a script whose timing and weight are all literal numbers, not placeholders. */
   exact: boolean
 }
 
@@ -25,7 +28,10 @@ export interface TrackedCheck {
   entry: Block
   /** The definition, with the entry's weight applied. Undefined if no check has this name. */
   check: CheckDefinition | undefined
-  /** Why keepalived does not use it. */
+  /**
+   * Why keepalived ignores the check. Weighted checks are ignored with priority 255 (VRRP's address
+   * `owner`) and in a `sync-group`.
+   */
   ignored?: 'not-defined' | 'defined-later' | 'owner' | 'sync-group'
 }
 
@@ -48,18 +54,11 @@ const parseScriptCheck = (block: Block, siblings: Siblings): CheckDefinition => 
     )
   }
 
-  const defaults = [
-    ['interval', 1],
-    ['timeout', 0],
-    ['fall', 1],
-    ['rise', 1],
-    ['weight', 0],
-  ] as const
-
-  const values = defaults.map(([keyword, defaultValue]) =>
-    readNumberSetting(block.children, keyword, defaultValue),
-  )
-  const [interval, timeout, fall, rise, weight = 0] = values
+  const interval = readNumberSetting(block.children, 'interval', 1)
+  const timeout = readNumberSetting(block.children, 'timeout', 0)
+  const fall = readNumberSetting(block.children, 'fall', 1)
+  const rise = readNumberSetting(block.children, 'rise', 1)
+  const weight = readNumberSetting(block.children, 'weight', 0)
   const intervalMs = Math.max(0, interval ?? 0) * 1000 || 1000
 
   return {
@@ -67,7 +66,7 @@ const parseScriptCheck = (block: Block, siblings: Siblings): CheckDefinition => 
     block,
     text: `${command}\n${scriptFile?.text ?? ''}`,
     program: scriptPath,
-    exact: !values.includes(undefined),
+    exact: ![interval, timeout, fall, rise, weight].includes(undefined),
     kind,
     stopsKeepalived,
     intervalMs,
@@ -77,7 +76,7 @@ const parseScriptCheck = (block: Block, siblings: Siblings): CheckDefinition => 
     ),
     fall: Math.max(1, fall ?? 1),
     rise: Math.max(1, rise ?? 1),
-    weight,
+    weight: weight ?? 0,
   }
 }
 
@@ -118,12 +117,12 @@ export const parseCheckDefinitions = (
  * the definition must come first.
  */
 export const listTrackedChecks = (
-  owner: Block,
+  instanceOrGroup: Block,
   definitions: CheckDefinitions,
   order: ReadonlyMap<Block, number>,
 ): TrackedCheck[] =>
   ['track_script', 'track_process'].flatMap((keyword) =>
-    listBlockEntries(owner.children, keyword).map((entry): TrackedCheck => {
+    listBlockEntries(instanceOrGroup.children, keyword).map((entry): TrackedCheck => {
       const definition = definitions.get(`${keyword} ${entry.words[0]}`)
       if (!definition) return { entry, check: undefined, ignored: 'not-defined' }
 
@@ -132,7 +131,7 @@ export const listTrackedChecks = (
           ? { ...definition, weight: Number.parseInt(entry.words[2] ?? '', 10) || 0 }
           : definition
 
-      return (order.get(definition.block) ?? 0) > (order.get(owner) ?? 0)
+      return (order.get(definition.block) ?? 0) > (order.get(instanceOrGroup) ?? 0)
         ? { entry, check, ignored: 'defined-later' }
         : { entry, check }
     }),

@@ -1,3 +1,6 @@
+// Derives the effective settings of a keepalived `vrrp_instance`, including defaults and the
+// settings that keepalived silently ignores.
+
 import { parseAddress } from '../../base/ipv4.js'
 import { type Block, findLastBlock, listBlockEntries, readNumberSetting } from './blocks.js'
 import type { TrackedCheck } from './checks.js'
@@ -26,6 +29,7 @@ export interface InstanceContext {
   globals: readonly Block[]
   /** The `vrrp_sync_group` of the instance. */
   group: Block | undefined
+  /** Lists the checks that an instance or a sync group tracks. */
   tracked(owner: Block): TrackedCheck[]
   /** The file is a template with branches. */
   branches: boolean
@@ -70,6 +74,7 @@ const findReasonToIgnoreWeights = (
   priority: number | undefined,
   group: Block | undefined,
 ): TrackedCheck['ignored'] => {
+  // VRRP reserves 255 for the address owner, whose priority never changes.
   if (priority === 255) return 'owner'
   if (!group) return undefined
 

@@ -1,3 +1,6 @@
+// Doctor rules for setups in which keepalived itself balances the API with IPVS (`virtual_server`
+// and `real_server`), instead of haproxy or nginx.
+
 import { span } from '../../model/outage-span.js'
 import type { Rule, Site } from '../analyzer.js'
 import type { Located } from '../correction.js'
@@ -35,10 +38,11 @@ export const listApiVirtualServers = (
 const findCheck = ({ children }: Block): Block | undefined =>
   children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
 
-const quickRetry = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
+/** The highest recommended values. Times are in seconds. */
+const retryLimits = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
 /** The settings that apply to the check of a server. NaN if a variable hides one. */
-const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_loop: number } => {
+const readTiming = (service: Block, server: Block): typeof retryLimits & { delay_loop: number } => {
   const check = findCheck(server)
   const isTcp = check?.words[0] === 'TCP_CHECK'
   const lines = [...service.children, ...server.children, ...(check?.children ?? [])]
@@ -73,7 +77,7 @@ const speedUpChecks = (
     const check = findCheck(server)
     if (!check) return []
 
-    const loweredSettings = findExceededLimits(quickRetry, readTiming(service, server))
+    const loweredSettings = findExceededLimits(retryLimits, readTiming(service, server))
     return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, loweredSettings)]
   })
 
@@ -90,8 +94,8 @@ const isCheckedElsewhere = (server: Block): boolean => {
   return checkedAddress !== address || checkedPort !== port
 }
 
-const formatQuickRetry = (current: readonly Record<string, number>[]): string[] =>
-  Object.entries(quickRetry).map(([keyword, limit]) => {
+const formatRetrySettings = (current: readonly Record<string, number>[]): string[] =>
+  Object.entries(retryLimits).map(([keyword, limit]) => {
     const lowerValues = current
       .flatMap((timing) => timing[keyword] ?? [])
       .filter((value) => value < limit)
@@ -112,7 +116,7 @@ const suggestReadinessCheck = (
   '    path /readyz',
   `    status_code ${refusal ? '200 401' : '200'}`,
   '  }',
-  ...formatQuickRetry(servers.map((server) => readTiming(service, server))),
+  ...formatRetrySettings(servers.map((server) => readTiming(service, server))),
   '}',
 ]
 
@@ -220,6 +224,7 @@ const slowServerCheck: Rule = {
         (attemptSeconds + timing.delay_loop) * 1000,
         `${retries + 1} checks without a response`,
       )
+      // Negated so that NaN, an unknown timing, is not reported.
       if (!(outage.highMs >= seriousOutageMs)) continue
 
       const findingLine = locateBlock(findLastBlock(service.children, 'delay_loop') ?? service)

@@ -1,3 +1,6 @@
+// The first stage of parsing keepalived.conf: resolves comments, `@host` conditions, `$NAME=`
+// definitions and includes, and splits lines into words. blocks.ts then builds the tree.
+
 import type { Siblings, SourceFile } from '../analyzer.js'
 import { checkNesting, InputLimitError, limits } from '../limits.js'
 
@@ -76,6 +79,7 @@ export const preprocessConfig = (
 
   const processLine = (lineText: string, file: SourceFile, line: number, depth: number): void => {
     checkNesting(depth)
+    // Each line also has a fixed cost, so that empty lines use up the budget too.
     budget -= lineText.length + 16
     if (budget < 0) {
       throw new InputLimitError('its includes and definitions expand to too many lines')

@@ -1,3 +1,6 @@
+// Finds what an existing load balancer does besides serving the Kubernetes API, which would be lost
+// if quorate replaced its configuration.
+
 import type { DiscoveredHost } from '../../model/discovery.js'
 import { listApiProxies } from '../proxy/api-proxies.js'
 import { openSite } from '../site.js'
@@ -102,7 +105,8 @@ export const listOtherBalancerUses = (
     }
   }
 
-  // quorate's proxy listens only on the virtual IP.
+  // quorate's proxy listens only on the virtual IP, so a kubeconfig that uses another address of
+  // this host would break.
   const directServerLines = ['127.0.0.1', 'localhost', host.name, host.live?.address].map(
     (name) => `server: https://${name}:${endpoint.port}`,
   )

@@ -1,3 +1,6 @@
+// Doctor rules for VRRP split brain: settings with which load balancers reject or miss each other's
+// advertisements, so that several of them hold the virtual IP.
+
 import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 import {
@@ -14,7 +17,7 @@ import { isAddress } from './instance.js'
 
 type Difference = Pick<Mistake, 'host' | 'at' | 'message' | 'correction'>
 
-const twoHolders = {
+const splitBrainImpact = {
   harm: 'cuts-normal-use' as const,
   consequence:
     'Both machines hold the virtual IP. Connections break whenever a neighbour learns the other hardware address.',
@@ -153,7 +156,11 @@ const peerMismatch: Rule = {
       if (!earlierPeer || balancer.config.partial || earlierPeer.config.partial) continue
 
       for (const difference of findDifferences(balancer, earlierPeer)) {
-        yield { ...difference, ...twoHolders, doubt: findDoubtAboutPair(balancer, earlierPeer) }
+        yield {
+          ...difference,
+          ...splitBrainImpact,
+          doubt: findDoubtAboutPair(balancer, earlierPeer),
+        }
       }
     }
   },
@@ -203,7 +210,7 @@ const unicastPeers: Rule = {
         yield {
           ...locateKeyword(balancer, 'unicast_src_ip'),
           message: `${describePeer(sameSourcePeer)} also has the source address ${source}.`,
-          ...twoHolders,
+          ...splitBrainImpact,
           doubt: findDoubtAboutPair(balancer, sameSourcePeer),
           correction: [
             '# Name the address of this machine in unicast_src_ip, and those of the others in unicast_peer.',
@@ -216,14 +223,14 @@ const unicastPeers: Rule = {
         yield {
           ...locateBlock(listBlockEntries(block.children, 'unicast_peer')[0] ?? block),
           message: 'The only unicast peer is this machine itself.',
-          ...twoHolders,
+          ...splitBrainImpact,
           correction,
         }
       } else if (listedAddresses.length > 0 && missingPeer && !sameSourcePeer) {
         yield {
           ...location,
           message: `The unicast peers do not include ${describePeer(missingPeer)}.`,
-          ...twoHolders,
+          ...splitBrainImpact,
           correction,
           doubt: findDoubtAboutPair(balancer, missingPeer),
         }
@@ -231,7 +238,7 @@ const unicastPeers: Rule = {
         yield {
           ...location,
           message: `This instance uses multicast, but ${describePeer(unicastPeer)} uses unicast.`,
-          ...twoHolders,
+          ...splitBrainImpact,
           correction,
           doubt: findDoubtAboutPair(balancer, unicastPeer),
         }

@@ -1,3 +1,6 @@
+// The doctor rule for VRRP preemption, which causes a second failover when a failed balancer
+// returns.
+
 import type { Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import { keepAcceptingPackets } from './accept-mode.js'
@@ -30,7 +33,7 @@ const immediatePreemption: Rule = {
         findLastBlock(lines, 'state') ? 'state' : 'priority',
       )
       const weightedCheck = listInstanceChecks(balancer).find(({ weight }) => weight !== 0)
-      const arePeersReady =
+      const peersHaveZeroWeights =
         peers.length > 0 &&
         peers.every((peer) => listInstanceChecks(peer).every(({ weight }) => weight === 0))
 
@@ -45,7 +48,7 @@ const immediatePreemption: Rule = {
         message: `The instance ${instance.name} has the highest priority, and preempts at once.`,
         consequence: `When ${name} returns after a failure, the virtual IP moves a second time, and all connections break again.`,
         correction: [
-          ...(arePeersReady ? [] : [confirmation]),
+          ...(peersHaveZeroWeights ? [] : [confirmation]),
           ...confirmCheckWorks(site, balancer, findingLine, weightedCheck),
           ...keepAcceptingPackets(balancer, findingLine),
           ...suggestZeroWeights(balancer, findingLine, weightedCheck),

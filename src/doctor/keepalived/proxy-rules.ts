@@ -1,3 +1,6 @@
+// Doctor rules that compare keepalived's virtual IP with the haproxy or nginx on the same host, and
+// the rule for a load balancer without a standby.
+
 import { parseAddress } from '../../base/ipv4.js'
 import type { DiscoveredHost } from '../../model/discovery.js'
 import type { Rule, Site } from '../analyzer.js'
@@ -83,7 +86,7 @@ const notListening: Rule = {
       if (mayListenOnVirtualIp) continue
 
       const { address = '' } = external.listener
-      // IPVS forwards the virtual IP to the proxy.
+      // With IPVS forwarding the virtual IP, the proxy need not listen on it.
       if (findLastBlock(config.top, 'virtual_server')) continue
       // Files without a host do not belong together if their networks differ.
       if (file.host === undefined && getNetworkPrefix(address) !== getNetworkPrefix(virtualIp)) {
@@ -140,13 +143,15 @@ const nonlocalBind: Rule = {
             address !== instance.source &&
             instance.source !== undefined
 
-          const isAbsent =
+          const isMissingOnHost =
             live &&
             !address.startsWith('127.') &&
             !Object.values(live.addresses)
               .flat()
               .some((subnet) => subnet.startsWith(`${address}/`))
-          if (isVirtual ? startsProxy : !belongsToPeer && !isAbsent) continue
+          // A notify script may start the proxy only after the host has the virtual IP.
+          const canBind = isVirtual ? startsProxy : !belongsToPeer && !isMissingOnHost
+          if (canBind) continue
 
           const isCertain = isAllowed === false || !isVirtual
           yield {

@@ -1,3 +1,5 @@
+// Recognises and parses keepalived.conf for doctor's rules.
+
 import { posix } from 'node:path'
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import {
@@ -15,7 +17,9 @@ import { type PreprocessedLines, preprocessConfig } from './lines.js'
 export interface ParsedKeepalivedConfig {
   /** The name that its conditions (`@lb-1`) select, if the file serves several machines. */
   machine: string | undefined
+  /** The top-level blocks. */
   top: Block[]
+  /** The health checks that the file defines. */
   definitions: CheckDefinitions
   instances: Instance[]
   /** Lines may be missing, so nothing follows from the absence of a keyword. */
@@ -114,7 +118,7 @@ const maxMachines = 8
 export const keepalivedReader: Reader<ParsedKeepalivedConfig[]> = {
   name: 'keepalived',
   recognises: ({ path, text }) =>
-    // Scripts, playbooks and manuals quote whole configurations.
+    // Exclude scripts, playbooks and manuals, which may quote whole configurations.
     !/\.(sh|bash|ya?ml|md|rst|py|rb|go|json|html|tf|adoc|c|js|ts|java|pp|log)$/.test(path) &&
     !text.startsWith('#!/') &&
     (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||

@@ -1,3 +1,6 @@
+// Doctor rules for keepalived settings that make the virtual IP unusable: an instance that does not
+// start, dropped packets, or the wrong interface.
+
 import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
 import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
@@ -18,15 +21,17 @@ type StartupProblem = Omit<Mistake, 'consequence' | 'harm'>
 
 const withoutSemicolon = ({ words }: Block): string => words.join(' ').replace(/[;,]$/, '')
 
-/** The conditions under which keepalived exits at startup, or runs without the address. */
-function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
-  const { instance, config } = balancer
+/** True if no lines of the instance are hidden, so that a keyword that is not found is missing. */
+const isFullyKnown = ({ instance, config }: Balancer): boolean =>
+  !config.partial && !instance.block.children.some(({ words }) => isPlaceholder(words[0] ?? ''))
+
+function* checkRouterId(balancer: Balancer): Iterable<StartupProblem> {
+  const { instance } = balancer
   const lines = instance.block.children
-  const isComplete = !config.partial && !lines.some(({ words }) => isPlaceholder(words[0] ?? ''))
   const routerIdLine = findLastBlock(lines, 'virtual_router_id')
   if (
     instance.routerId === undefined &&
-    (routerIdLine ? /^-?\d+[;,]?$/.test(routerIdLine.words[1] ?? '') : isComplete)
+    (routerIdLine ? /^-?\d+[;,]?$/.test(routerIdLine.words[1] ?? '') : isFullyKnown(balancer))
   ) {
     yield {
       ...locateKeyword(balancer, 'virtual_router_id'),
@@ -39,11 +44,15 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
       ],
     }
   }
+}
 
+function* checkInterface(balancer: Balancer): Iterable<StartupProblem> {
+  const { instance } = balancer
+  const lines = instance.block.children
   const interfaceLine = findLastBlock(lines, 'interface')
   if (
     !interfaceLine &&
-    isComplete &&
+    isFullyKnown(balancer) &&
     !findLastBlock(lines, 'unicast_src_ip') &&
     !findLastBlock(lines, 'use_vmac')
   ) {
@@ -64,7 +73,9 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
       ),
     }
   }
+}
 
+function* checkAddresses({ instance }: Balancer): Iterable<StartupProblem> {
   const [firstAddress] = instance.addressLines
   // Installation scripts have placeholders such as 10.0.0.x, so only numeric values count as
   // invalid.
@@ -84,7 +95,10 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
       ],
     }
   }
+}
 
+function* checkStrictMode(balancer: Balancer): Iterable<StartupProblem> {
+  const { instance } = balancer
   if (instance.strict && instance.peers.length > 0) {
     yield {
       ...locateKeyword(balancer, 'unicast_peer'),
@@ -92,7 +106,10 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
       correction: ['# In the instance, or remove vrrp_strict from global_defs:', 'strict_mode off'],
     }
   }
+}
 
+function* checkDuplicateRouterId(balancer: Balancer): Iterable<StartupProblem> {
+  const { instance, config } = balancer
   const duplicate = config.instances.find(
     (other) =>
       other.routerId === instance.routerId &&
@@ -120,6 +137,15 @@ function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
       correction: [`virtual_router_id ${(instance.routerId % 255) + 1}`],
     }
   }
+}
+
+/** The conditions under which keepalived exits at startup, or runs without the address. */
+function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
+  yield* checkRouterId(balancer)
+  yield* checkInterface(balancer)
+  yield* checkAddresses(balancer)
+  yield* checkStrictMode(balancer)
+  yield* checkDuplicateRouterId(balancer)
 }
 
 const broken: Rule = {

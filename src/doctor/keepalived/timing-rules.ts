@@ -1,3 +1,5 @@
+// Doctor rules for slow keepalived failover, caused by the health check or VRRP advert intervals.
+
 import { combineSequential, type OutageSpan } from '../../model/outage-span.js'
 import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../virtual-ip/keepalived/outages.js'
 import type { Rule } from '../analyzer.js'
@@ -69,7 +71,7 @@ const slowDetection: Rule = {
         ),
       })
 
-      // Adverts that are too slow by themselves have their own finding.
+      // Slow adverts have their own finding, so assume the default of 1 s to rate the check alone.
       const checkOutages = estimateOutages(
         missedAdvertsMs(getTakeoverTimes(balancer)).highMs >= seriousOutageMs ? 1000 : undefined,
       )

@@ -1,4 +1,9 @@
-import type { Rule } from '../analyzer.js'
+// Doctor rules for missing, ignored or insufficient keepalived health checks, which leave the
+// virtual IP on a machine whose proxy has failed. The holder is the machine that has the virtual
+// IP.
+
+import type { Rule, Site } from '../analyzer.js'
+import type { Located } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { keepAcceptingPackets } from './accept-mode.js'
 import {
@@ -35,6 +40,26 @@ const forwardsItself = ({ config }: Balancer): boolean =>
 const hasNoActiveCheck = ({ instance, config }: Balancer): boolean =>
   instance.checks.length === 0 && !instance.tracksMore && !config.partial
 
+/** Builds a correction that makes the instance track a script that is defined but unused. */
+const trackUnusedScript = (
+  site: Site,
+  balancer: Balancer,
+  findingLine: Located,
+  script: CheckDefinition,
+): string[] => {
+  const scriptEdits =
+    script.kind === 'process'
+      ? replaceWithRequestCheck(site, balancer, findingLine, script)
+      : [
+          ...confirmCheckWorks(site, balancer, findingLine, script),
+          ...tuneNewScript(findingLine, script),
+        ]
+  const weightEdits =
+    script.weight === 0 ? [] : createBlockEdits(findingLine).set(script.block, { weight: 0 })
+
+  return [...scriptEdits, ...weightEdits, ...addTrackScript(balancer, findingLine, script.name)]
+}
+
 const noTracking: Rule = {
   id: 'keepalived/no-tracking',
   title: 'The virtual IP does not depend on any service',
@@ -59,6 +84,7 @@ const noTracking: Rule = {
         ({ block }) => block.words[0] === 'vrrp_script',
       )
       const findingLine = locateBlock(instance.block)
+      // keepalived ignores a script that is defined after the instance.
       const isUsable =
         unusedScript && config.top.indexOf(unusedScript.block) < config.top.indexOf(instance.block)
 
@@ -66,21 +92,13 @@ const noTracking: Rule = {
         ...findingLine,
         message: `The instance ${instance.name} tracks no check${unusedScript ? `, although the script ${unusedScript.name} is defined` : ''}.`,
         ...describeStuckVirtualIp(balancer),
-        // An address that only has to survive the loss of its machine needs no check.
+        // Without a sign of Kubernetes, the address may only have to survive the loss of its
+        // machine. Listing no outages makes this a warning.
         ...(unusedScript || balancer.isKnownAsApi || kubernetesNamePattern.test(balancer.file.path)
           ? {}
           : { outages: [] }),
         correction: isUsable
-          ? [
-              ...(unusedScript.kind === 'process'
-                ? replaceWithRequestCheck(site, balancer, findingLine, unusedScript)
-                : confirmCheckWorks(site, balancer, findingLine, unusedScript)),
-              ...(unusedScript.kind === 'process' ? [] : tuneNewScript(findingLine, unusedScript)),
-              ...(unusedScript.weight === 0
-                ? []
-                : createBlockEdits(findingLine).set(unusedScript.block, { weight: 0 })),
-              ...addTrackScript(balancer, findingLine, unusedScript.name),
-            ]
+          ? trackUnusedScript(site, balancer, findingLine, unusedScript)
           : addRequestCheck(site, balancer, findingLine),
       }
     }

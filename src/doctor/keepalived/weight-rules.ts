@@ -1,3 +1,6 @@
+// Doctor rules for weighted keepalived checks. Their failure only lowers the VRRP priority, which
+// may not be enough to trigger a failover.
+
 import type { Rule, Site } from '../analyzer.js'
 import {
   type Balancer,
@@ -47,7 +50,7 @@ const locateAndCorrectWeight = (site: Site, balancer: Balancer) => {
   }
 }
 
-/** A script that is not given may stop keepalived itself, as those of many guides do. */
+/** Adds a caveat for a script that could not be analysed: many guides' scripts stop keepalived. */
 const describeImpact = (balancer: Balancer): ReturnType<typeof describeStuckVirtualIp> => {
   const impact = describeStuckVirtualIp(balancer)
   const isCertain = listInstanceChecks(balancer).every(({ kind }) => kind !== 'unknown')

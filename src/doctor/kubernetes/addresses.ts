@@ -1,3 +1,6 @@
+// Tells the addresses of individual control planes from shared ones, using the files given to
+// doctor.
+
 import type { Site, SourceFile } from '../analyzer.js'
 import { unlessPlaceholder } from '../formats/setting.js'
 import { isLoopback, isWildcard } from '../formats/url.js'
@@ -43,7 +46,7 @@ export const findAdvertisedAddresses = (site: Site): Map<string, SourceFile> => 
     ({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtualIps.has(value),
   )
 
-  // An address that several hosts advertise is a shared one.
+  // An address that several hosts advertise belongs to no single control plane, so leave it out.
   const hostByAddress = new Map(machineAddresses.map(({ value, file }) => [value, file.host]))
   const sharedAddresses = new Set(
     machineAddresses

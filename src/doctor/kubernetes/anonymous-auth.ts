@@ -1,3 +1,6 @@
+// Determines whether the API servers reject anonymous requests. If they do, an anonymous /readyz
+// check would mark all of them as down, so doctor must suggest a different health check.
+
 import type { Site } from '../analyzer.js'
 import { parseFlagArguments } from '../formats/command-line.js'
 import { parseGoBoolean } from '../formats/setting.js'
@@ -134,6 +137,7 @@ export const findAnonymousRefusal = (
 
   const { apiServers, configurations, endpoints, liveNames } = evidence
 
+  // An API server counts as a backend of this balancer unless literal IP addresses rule that out.
   const isTarget = ({ flags }: { flags: Flags }): boolean =>
     !/^[\d.]+$/.test(flags['advertise-address'] ?? '') ||
     addresses.some(

@@ -1,3 +1,6 @@
+// Doctor rules for copies of kubeadm's pki directory. Hosts read over SSH are skipped here, because
+// the rules in ../live/ cover them.
+
 import { X509Certificate } from 'node:crypto'
 import { posix } from 'node:path'
 import { discardError } from '../../base/trace.js'
@@ -20,7 +23,7 @@ const reader: Reader<string[]> = {
   },
 }
 
-/** The shared addresses that the kubeadm files and kubeconfigs of a host name. */
+/** Lists the control plane endpoints in a host's kubeadm configuration and kubeconfigs. */
 const listEndpointsOnHost = (site: Site, { host }: SourceFile): string[] => {
   const settings = [
     ...listDocumentsOfKind(site, 'ClusterConfiguration').map(
@@ -53,7 +56,7 @@ const missingName: Rule = {
 pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the same host.`,
   *check(site) {
     const machineAddresses = findAdvertisedAddresses(site)
-    // Another certificate or another name can serve the endpoint.
+    // With SNI, another certificate or name may serve the endpoint, so report nothing.
     const usesSni =
       listInvocations(site, 'kube-apiserver').some(({ flags }) => flags.has('tls-sni-cert-key')) ||
       listDocumentsOfKind(site, 'Config').some(({ file }) => file.text.includes('tls-server-name'))
@@ -101,7 +104,7 @@ pki of hosts that name the same endpoint.`,
   *check(site) {
     const referenceFiles = new Map<string, { file: SourceFile; config: string[] }>()
 
-    // A renewed CA keeps its key.
+    // Compare public keys, because a renewed CA has a new certificate but the same key.
     const getPublicKeys = (blocks: readonly string[]): string[] =>
       blocks.map(
         (body) =>

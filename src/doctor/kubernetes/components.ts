@@ -1,3 +1,6 @@
+// Doctor rules for the flags and configuration files of the control plane components and the
+// kubelet.
+
 import type { Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import { formatSetting, type Invocation } from '../formats/command-line.js'
@@ -232,6 +235,7 @@ const fitIntoLease = (
   if (fittingRenew !== renew) flags['leader-elect-renew-deadline'] = `${fittingRenew}s`
 
   const assumedRetry = Number.isNaN(retry) ? 2 : retry
+  // The renew deadline must exceed 1.2 retry periods, or the component does not start.
   if (fittingRenew <= 1.2 * assumedRetry) {
     flags['leader-elect-retry-period'] = `${Math.min(2, fittingRenew / 2)}s`
   }

@@ -1,3 +1,6 @@
+// Doctor rules for kubeadm configuration files and kubeconfigs, mainly for those that point at one
+// control plane instead of a shared endpoint.
+
 import { formatAddress, isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
 import { locateLine, type Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
@@ -165,6 +168,7 @@ of a cache on the node.`,
             'shows this address',
             'pods resolve no name',
           ),
+          // kubeadm gives the DNS Service the tenth address of the subnet.
           `clusterDNS: [${formatAddress(range.first + 10)}]`,
         ],
       }
@@ -227,9 +231,8 @@ instead. A server with http:// has no protection at all.`,
   *check(site) {
     for (const { document } of listDocumentsOfKind(site, 'Config')) {
       for (const cluster of document.get('clusters').items) {
-        const [server, skipVerify] = ['server', 'insecure-skip-tls-verify'].map(
-          (key) => cluster.get('cluster', key).setting,
-        )
+        const server = cluster.get('cluster', 'server').setting
+        const skipVerify = cluster.get('cluster', 'insecure-skip-tls-verify').setting
         const url = parseLenientUrl(unlessPlaceholder(server)?.value ?? '/')
         if (!server || !url?.host || isLoopback(url.host)) continue
 

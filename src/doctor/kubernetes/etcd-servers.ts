@@ -1,3 +1,5 @@
+// The doctor rule that compares each API server's etcd endpoints with the URLs that etcd serves.
+
 import type { Rule, Site } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import { getMemberUrls, listConfiguredMembers } from '../etcd/member.js'
@@ -53,7 +55,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       ),
     )
 
-    const lists = findEndpointLists(site)
+    const endpointLists = findEndpointLists(site)
 
     const advertisedUrls = [
       ...new Set(
@@ -69,9 +71,9 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       advertisedUrls.length >= 3
         ? advertisedUrls.join()
         : [1, 2, 3].map((index) => `https://ETCD${index}:2379`).join()
-    const configuredValues = lists.flatMap(({ setting }) => setting?.value ?? [])
+    const configuredValues = endpointLists.flatMap(({ setting }) => setting?.value ?? [])
 
-    for (const { setting, advertiseAddress, formatLine } of lists) {
+    for (const { setting, advertiseAddress, formatLine } of endpointLists) {
       const urls = parseUrlList(setting?.value)
       const [firstUrl] = urls
       if (!setting || !firstUrl) continue
@@ -96,7 +98,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
         isLoopback(firstUrl.host) ||
         firstUrl.host === advertiseAddress ||
         firstUrl.scheme.startsWith('unix')
-      const isMember = members.some(
+      const isRemoteMember = members.some(
         (member) =>
           member.file.host !== setting.file.host &&
           getMemberUrls(member, 'advertise-client-urls').some(({ text }) => text === firstUrl.text),
@@ -117,7 +119,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
         }
       } else if (urls.length === 1 && !isLocal) {
         const isUsedByAll =
-          isMember &&
+          isRemoteMember &&
           configuredValues.length > 1 &&
           configuredValues.every((value) => value === setting.value)
         yield isUsedByAll

@@ -1,3 +1,5 @@
+// Doctor rules for a kube-vip that manages the control plane's virtual IP.
+
 import { leaseTakeoverMs } from '../../config/outage/components.js'
 import type { Rule, Site } from '../analyzer.js'
 import { formatOutageSpan, seriousOutageMs } from '../finding.js'
@@ -30,7 +32,8 @@ vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; 
       const span = leaseTakeoverMs({ lease: { durationMs, retryMs } })
       if (!(span.highMs >= seriousOutageMs)) continue
 
-      // The deadline must exceed the retry period, so 2 s is the only valid one below 3 s.
+      // Suggest 3 s, but keep a deadline of 2 s, the only shorter one that exceeds the retry
+      // period.
       const renewSeconds = environment.get('vip_renewdeadline')?.value === '2' ? 2 : 3
       yield {
         ...locateSetting(lease ?? container),

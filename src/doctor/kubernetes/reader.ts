@@ -1,3 +1,6 @@
+// Reads the units, environment files, manifests and configuration files of Kubernetes components
+// for doctor's rules. An invocation is a component's binary with its flags.
+
 import type { Reader, Siblings, Site, SourceFile } from '../analyzer.js'
 import { type Invocation, parseFlagArguments, splitArguments } from '../formats/command-line.js'
 import { isEnvironmentFile, readEnvironmentFile } from '../formats/environment-file.js'
@@ -8,6 +11,7 @@ import { systemdReader } from '../systemd/reader.js'
 
 /** What one file says about the Kubernetes components. */
 export interface KubernetesFile {
+  /** The components that the file starts or gives flags to. */
   starts: Invocation[]
   kubeVips: Container[]
   /** The documents of kubeadm, the kubelet and the API server, and kubeconfigs. */
@@ -155,9 +159,6 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
   }
 }
 
-/**
- * Reads the units, environment files, manifests and configuration files of Kubernetes components.
- */
 export const kubernetesReader: Reader<KubernetesFile> = {
   name: 'kubernetes',
   recognises: (file) =>

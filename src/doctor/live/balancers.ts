@@ -6,14 +6,14 @@ import { readApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
 import type { DiscoveredTopology } from './topology.js'
 
-/** Finds the keepalived instance on a host that manages the endpoint's address. */
+/** Finds the keepalived instance on a host that manages the control plane endpoint's virtual IP. */
 export const findEndpointInstance = (
   { endpoint }: DiscoveredTopology,
   { files }: DiscoveredHost,
 ): VrrpInstance | undefined =>
   readVrrpInstances(files).find(({ addresses }) => addresses.includes(endpoint?.address ?? ''))
 
-/** Finds the component on a host that moves the endpoint's address between machines. */
+/** Tells whether keepalived or Pacemaker manages the endpoint's virtual IP on this host. */
 export const findVirtualIpManager = (
   discovery: DiscoveredTopology,
   host: DiscoveredHost,

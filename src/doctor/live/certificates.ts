@@ -1,3 +1,6 @@
+// Doctor rules for the certificates of a running cluster: expiry, and missing subject alternative
+// names.
+
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { groupBy } from '../../base/group-by.js'
@@ -38,7 +41,10 @@ const listCertificatesInUse = (host: DiscoveredHost): DiscoveredCertificate[] =>
   return [...new Map(sorted.map((certificate) => [certificate.path, certificate])).values()]
 }
 
-/** Automatic renewal happens before 90% of the lifetime, so only the last 10% is reported. */
+/**
+ * True in the last 30 days (180 for a CA), but only within the last 10% of the lifetime, because
+ * automatic renewal happens before that.
+ */
 const isNearExpiry = (
   { pem, notAfterMs, isAuthority }: DiscoveredCertificate,
   nowMs: number,
@@ -112,7 +118,7 @@ that of a CA. It looks only at files that a component uses.`,
   },
 }
 
-/** The names under which clients expect any of the API servers. */
+/** Lists the names and addresses that every API server's certificate must include. */
 const listSharedNames = (discovery: Discovery): string[] => {
   const { endpoint, hosts, api } = discovery
   const loopbackNames = hosts.flatMap((host) => {
@@ -124,6 +130,7 @@ const listSharedNames = (discovery: Discovery): string[] => {
     return server && isLoopback(server.host) ? [server.host] : []
   })
 
+  // The only Service read from the default namespace is `kubernetes`.
   const serviceIp = api?.services?.find(({ metadata }) => metadata.namespace === 'default')?.spec
     ?.clusterIP
   const endpointNames = endpoint && !findSoleApiServer(discovery, endpoint) ? [endpoint.host] : []

@@ -1,3 +1,6 @@
+// Doctor rules for the control plane endpoint of a running cluster. A holder is a host that
+// currently has the virtual IP, and the manager is keepalived or Pacemaker.
+
 import { findConfiguredProcess, findRunningProcess, hasAddress } from '../../model/discovery.js'
 import type { Rule } from '../analyzer.js'
 import { findEndpointProxy, findVirtualIpManager } from './balancers.js'
@@ -40,7 +43,7 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
     const holders = balancers.filter((host) => hasAddress(host, address))
     const [firstHolder, secondHolder] = holders
 
-    // With BGP, every kube-vip host has the address.
+    // Skip clusters with kube-vip: in BGP mode, every host rightly has the address.
     const managers = balancers.map((host) => findVirtualIpManager(discovery, host))
     const [manager] = managers
     if (!manager || managers.includes(undefined)) return
@@ -92,7 +95,7 @@ control planes do not help if the one machine in front of them fails.`,
     const { endpoint } = discovery
     if (!endpoint || getResolvedAddresses(discovery, endpoint.host).length !== 1) return
 
-    // Tools such as Pacemaker add a virtual IP after the interface's primary address.
+    // Match only primary addresses: a secondary one may be a virtual IP, such as Pacemaker adds.
     const host = discovery.hosts.find(({ live }) =>
       Object.values(live?.addresses ?? {}).some(
         ([primaryAddress]) =>

@@ -1,3 +1,5 @@
+// The doctor rule for API servers whose CAs, service account keys or encryption keys do not match.
+
 import {
   type DiscoveredHost,
   findConfiguredProcess,
@@ -33,17 +35,20 @@ const shareNoCa = (flag: string) => (a: DiscoveredHost, b: DiscoveredHost) => {
   )
 }
 
-/** During key rotation, API servers sign with different keys and accept both. */
-const rejectsTokens = (a: DiscoveredHost, b: DiscoveredHost): boolean => {
-  const hasOneFile = (host: DiscoveredHost): boolean =>
+/**
+ * Whether `verifier` rejects the service account tokens of `issuer`. During a rotation, servers
+ * sign with different keys and accept both, so only a verifier with a single key counts.
+ */
+const rejectsTokens = (issuer: DiscoveredHost, verifier: DiscoveredHost): boolean => {
+  const acceptsSingleKey = (host: DiscoveredHost): boolean =>
     findConfiguredProcess(host, 'kube-apiserver')?.argv.filter((argument) =>
       argument.startsWith('--service-account-key-file'),
     ).length === 1 && host.live?.publicKeys[getFlagPath(host, 'service-account-key-file')] === 1
 
   return (
-    differs('service-account-signing-key-file', a, b) &&
-    differs('service-account-key-file', a, b) &&
-    hasOneFile(b)
+    differs('service-account-signing-key-file', issuer, verifier) &&
+    differs('service-account-key-file', issuer, verifier) &&
+    acceptsSingleKey(verifier)
   )
 }
 

@@ -1,3 +1,5 @@
+// Reads the kubeadm-config ConfigMap, and reports a controlPlaneEndpoint there that is out of date.
+
 import { parseHostAndPort } from '../../client/kubeconfig.js'
 import type { Discovery } from '../../model/discovery.js'
 import type { Rule } from '../analyzer.js'

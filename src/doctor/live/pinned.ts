@@ -1,3 +1,6 @@
+// Doctor rules for pinned clients: those that connect to one specific API server instead of the
+// load balancer, and so lose the API when that server fails.
+
 import { findKubeconfigServer, parseHostAndPort } from '../../client/kubeconfig.js'
 import {
   type DiscoveredHost,
@@ -46,8 +49,11 @@ const findPinnedServer = (
     ? findSoleApiServer(discovery, endpoint, from)
     : undefined
 
-/** A client on a control plane may use the API server beside it: they fail together. */
-const findPinInKubeconfig = (
+/**
+ * Finds the API server that a kubeconfig is pinned to. One on the same host does not count, because
+ * both fail together anyway.
+ */
+const findPinnedKubeconfig = (
   discovery: Discovery,
   host: DiscoveredHost,
   path: string | undefined,
@@ -138,7 +144,7 @@ A component on a control plane may use the API server of its own machine.`,
         impactByComponent,
       ) as (keyof typeof impactByComponent)[]) {
         const { server, ...location } =
-          findPinInKubeconfig(discovery, host, findKubeconfigPath(host, component)) ?? {}
+          findPinnedKubeconfig(discovery, host, findKubeconfigPath(host, component)) ?? {}
         if (!server) continue
 
         yield {
@@ -175,7 +181,7 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
 
     for (const host of discovery.hosts.filter(({ live }) => live)) {
       for (const path of ['/etc/kubernetes/admin.conf', '/root/.kube/config']) {
-        const { server, ...location } = findPinInKubeconfig(discovery, host, path) ?? {}
+        const { server, ...location } = findPinnedKubeconfig(discovery, host, path) ?? {}
         if (server) yield { ...location, ...buildMistake("The administrator's kubeconfig", server) }
       }
     }

@@ -1,3 +1,5 @@
+// Doctor rules for how a running cluster spreads DNS pods, etcd members and control planes.
+
 import { groupBy } from '../../base/group-by.js'
 import { isReady } from '../../client/kubernetes-object.js'
 import { quorumSize } from '../../model/cluster.js'
@@ -96,6 +98,7 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
         !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'),
     )
 
+    // Each source can miss control planes, so the highest count is used.
     const controlPlaneCounts = [
       api?.nodes?.filter(isControlPlaneNode).length ?? 0,
       api?.apiServers?.length ?? 0,

@@ -8,7 +8,7 @@ import { dnsOnOneNode, quorumInOneZone, tooFewControlPlanes } from './placement.
 import { componentNotRunning } from './services.js'
 import { hasLiveHosts } from './topology.js'
 
-/** The rules that need a live cluster. */
+/** The rules that need a running cluster. They report nothing if doctor was given only files. */
 export const liveRules: readonly Rule[] = [
   tooFewControlPlanes,
   quorumInOneZone,

@@ -1,3 +1,5 @@
+// The doctor rule for cluster components that are stopped, or not enabled at boot.
+
 import {
   type DiscoveredHost,
   type DiscoveredProcess,
@@ -13,7 +15,7 @@ import {
 } from '../pacemaker/hosts.js'
 import { findEndpointInstance, findEndpointProxy } from './balancers.js'
 
-/** A host can also have a web server or an etcd that the cluster does not use. */
+/** Excludes unrelated web servers and etcd instances, and services that Pacemaker starts itself. */
 const servesCluster = (
   discovery: Discovery,
   host: DiscoveredHost,
@@ -40,7 +42,7 @@ export const componentNotRunning: Rule = {
   explanation: `While the other hosts work, nobody notices that a standby is down, or that its service was started by hand and never
 enabled. The cluster then has less redundancy than its configuration shows.`,
   *check({ discovery }) {
-    const members = discovery.hosts.flatMap((host) => listPacemakerPeers(discovery, host))
+    const corosyncMembers = discovery.hosts.flatMap((host) => listPacemakerPeers(discovery, host))
     for (const host of discovery.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
       const referringHost = discovery.hosts.find((other) =>
@@ -55,7 +57,7 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
         }
       }
 
-      const isListed = members.some(
+      const isListed = corosyncMembers.some(
         ({ name, address = '' }) =>
           hasAddress(host, address) || (name ?? address) === host.live?.hostname,
       )

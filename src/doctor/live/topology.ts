@@ -1,4 +1,5 @@
-/** Locates the components of a live cluster, combining data from its hosts and its API. */
+// Locates the components of a running cluster, combining data from its hosts and its API. A host
+// has `live` data if it was read over SSH.
 
 import { isIP } from 'node:net'
 import { parse } from 'yaml'
@@ -32,6 +33,7 @@ export const outageUntilRepaired: readonly Outage[] = [
   { fault: 'control-plane-power', span: 'until repaired' },
 ]
 
+/** The label and taint keys of control plane nodes. */
 export const controlPlaneKeys = [
   'node-role.kubernetes.io/control-plane',
   'node-role.kubernetes.io/master',
@@ -115,7 +117,7 @@ export const listDiscoveredApiServers = (discovery: DiscoveredTopology): ApiServ
   return [...onHosts, ...inPods]
 }
 
-/** The API server that a client of this address reaches, if it can reach no other. */
+/** Returns the API server if the address leads directly to one, rather than to a load balancer. */
 export const findSoleApiServer = (
   discovery: DiscoveredTopology,
   { host, port }: { host: string; port: number },

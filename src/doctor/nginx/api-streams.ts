@@ -1,3 +1,6 @@
+// Finds the nginx `stream` (TCP) proxies that serve the Kubernetes API, with their effective
+// settings. A route is a `server` block together with the upstream that it forwards to.
+
 import { normaliseListenAddress, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
@@ -73,7 +76,7 @@ const buildRoute = (
     }
   })
 
-  // nginx uses every address of a name.
+  // A single entry can stand for several servers, since nginx uses every address of a DNS name.
   const mayBeSeveral =
     servers.length === 1 &&
     (hasPlaceholder(servers[0]?.address ?? '') || targets[0]?.values.includes('resolve'))

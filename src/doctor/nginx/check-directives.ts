@@ -1,3 +1,5 @@
+// Finds the `stream` directives that nginx would reject, and suggests corrections.
+
 import { findNearestWord } from '../../base/nearest-word.js'
 import { describeInvalidEndpoint, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'

@@ -1,3 +1,5 @@
+// The parsed form of an nginx configuration, and lookups in it.
+
 import type { Position } from '../finding.js'
 import type { ProxyConfigError } from '../proxy/rule.js'
 
@@ -25,6 +27,7 @@ export interface NginxConfig {
   streams: Block[]
   /** The file is meant to be included in a `stream` or `http` block, which may supply settings. */
   isFragment: boolean
+  /** The errors for which nginx would reject the file. */
   refusals: ProxyConfigError[]
   /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]

@@ -1,3 +1,6 @@
+// Recognises and parses nginx configurations for doctor. A refusal is an error for which nginx
+// would reject the file. A fragment is a file meant to be included in a `stream` or `http` block.
+
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import { checkNesting, InputLimitError, limits } from '../limits.js'
 import { checkCount } from '../proxy/limits.js'
@@ -12,6 +15,7 @@ import {
 } from './config.js'
 import { type Token, tokenizeNginx } from './tokens.js'
 
+const maxReportedErrors = 20
 const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: false })
 
 const isTemplate = ({ text }: SourceFile): boolean =>
@@ -27,7 +31,9 @@ class Parser {
     this.siblings = siblings
   }
 
-  /** `parents` are the blocks from the root to the one that gets the directives. */
+  /**
+   * `parents` are the enclosing blocks. Each include adds `undefined`, to count as a nesting level.
+   */
   read(file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
     this.characters += file.text.length
     if (this.characters > 4 * limits.fileBytes) {
@@ -37,12 +43,12 @@ class Parser {
     const openBlocks: Directive[] = []
     let words: Token[] = []
 
-    const refuse = (line: number, message: string, correction: string): void => {
+    const recordError = (line: number, message: string, correction: string): void => {
       this.refusal ??= { at: { file: file.path, line }, message, correction: `# ${correction}` }
     }
 
     if (file.text.startsWith('\uFEFF')) {
-      refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
+      recordError(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
     }
 
     for (const token of tokenizeNginx(file.text)) {
@@ -54,7 +60,7 @@ class Parser {
       if (kind === 'word') {
         words.push(token)
       } else if (kind === 'fault') {
-        refuse(line, token.text, `Correct the quoting in line ${line}.`)
+        recordError(line, token.text, `Correct the quoting in line ${line}.`)
       } else if (kind === 'loop') {
         currentBlock.repeats = true
       } else if (kind === 'template') {
@@ -62,9 +68,10 @@ class Parser {
       } else if (kind === '}' && firstWord) {
         break
       } else if (kind === '}') {
-        if (!openBlocks.pop()) refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
+        if (!openBlocks.pop())
+          recordError(line, '"}" closes no block', `Remove "}" from line ${line}.`)
       } else if (!firstWord) {
-        refuse(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
+        recordError(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
       } else {
         const directive: Directive = {
           name: firstWord.text,
@@ -83,13 +90,13 @@ class Parser {
     const unterminatedWord = words.at(-1)
     const unclosedBlock = openBlocks.at(-1)
     if (unterminatedWord) {
-      refuse(
+      recordError(
         unterminatedWord.line,
         'A directive does not end with ";"',
         `End line ${unterminatedWord.line} with ";".`,
       )
     } else if (unclosedBlock) {
-      refuse(
+      recordError(
         unclosedBlock.at.line,
         `The block ${unclosedBlock.name} is not closed`,
         'Add "}" where the block ends.',
@@ -117,7 +124,7 @@ class Parser {
     }
 
     const pattern = directive.values[0] ?? ''
-    // Every nginx.conf includes these, and they hold nothing about proxies.
+    // Skip these standard includes, which hold nothing about proxies.
     if (/(mime\.types|_params|modules[\w-]*\/\*\.conf)$/.test(pattern)) return
 
     checkNesting(parents.length + 1)
@@ -179,7 +186,7 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
     apiNames: siblings.apiBackends,
   }
 
-  return { ...config, refusals: [...checkDirectives(config)].slice(0, 20) }
+  return { ...config, refusals: [...checkDirectives(config)].slice(0, maxReportedErrors) }
 }
 
 const blockStartPattern =
@@ -188,7 +195,9 @@ const blockStartPattern =
 const directivePattern =
   /\b(?:listen|proxy_pass|worker_connections|server|include)[ \t]+[^\s;=][^;\n]{0,200};/
 
-/** A manual, a script or a manifest that quotes a configuration does not start with a directive. */
+/**
+ * Requires a directive at the start, to exclude documents and scripts that quote a configuration.
+ */
 const recognises = ({ path, text }: SourceFile): boolean => {
   if (
     /\.(md|rst|adoc|html|sh|ya?ml|json|[cm]?[jt]s)$/.test(path) ||

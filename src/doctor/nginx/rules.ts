@@ -1,3 +1,6 @@
+// Doctor rules for nginx as the load balancer of the Kubernetes API. A route is a stream `server`
+// block together with the upstream that it forwards to.
+
 import { connectWaitMs } from '../../config/outage/api-server.js'
 import type { Rule, Site, SourceFile } from '../analyzer.js'
 import { confirmNotInherited, createEdits, type Located } from '../correction.js'
@@ -18,9 +21,9 @@ import {
 import { findBlockDirectives, findDirectives, flattenDirectives } from './config.js'
 import { nginxReader } from './parse.js'
 
-type ServedRoute = StreamRoute & { server: NonNullable<StreamRoute['server']> }
+type RouteWithServer = StreamRoute & { server: NonNullable<StreamRoute['server']> }
 
-const listServedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
+const listRoutesWithServer = (site: Site): { file: SourceFile; route: RouteWithServer }[] =>
   site
     .read(nginxReader)
     .flatMap(({ file, config }) =>
@@ -32,13 +35,13 @@ const listServedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[
 /** Defines a rule that checks each `server` block for the API separately. */
 const defineServerRule = (
   rule: Omit<Rule, 'check'>,
-  check: (route: ServedRoute) => Mistake | undefined,
-): Rule => defineRuleForEach('nginx', rule, listServedRoutes, ({ route }) => check(route))
+  check: (route: RouteWithServer) => Mistake | undefined,
+): Rule => defineRuleForEach('nginx', rule, listRoutesWithServer, ({ route }) => check(route))
 
 /** Sets a directive in the `server` block, so that other servers keep their value. */
 const suggestSetting = (
   findingLine: Located,
-  { server }: ServedRoute,
+  { server }: RouteWithServer,
   name: string,
   value: string,
 ): string[] => {
@@ -57,7 +60,7 @@ const suggestSetting = (
 
 const suggestTimeout = (
   findingLine: Located,
-  route: ServedRoute,
+  route: RouteWithServer,
   name: string,
   value: string,
 ): string[] => {

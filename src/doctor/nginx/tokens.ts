@@ -1,8 +1,10 @@
+// Tokenizes nginx configurations and templates of them, and parses nginx's time values.
+
 import { classifyTemplateStatement, findPlaceholderEnd } from '../proxy/placeholder.js'
 
 /**
- * `loop` and `template` are lines of a template engine. The text of a `fault` says why nginx stops
- * reading.
+ * `loop` and `template` are lines of a template engine. A `fault` is a syntax error, described by
+ * `text`.
  */
 export interface Token {
   kind: 'word' | ';' | '{' | '}' | 'loop' | 'template' | 'fault'
@@ -141,6 +143,7 @@ export function* tokenizeNginx(text: string): Generator<Token> {
   }
 }
 
+/** In the order of the groups in `parseNginxTime`: w, d, h, m, s, ms, and no unit. */
 const unitsMs = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000, 1, 1000]
 
 /**

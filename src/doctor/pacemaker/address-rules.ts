@@ -1,3 +1,6 @@
+// Doctor rules for whether Pacemaker fails the API's virtual IP over when it should, and only then.
+// They read the CIB, Pacemaker's XML configuration.
+
 import { shellQuote } from '../../machine/process.js'
 import { locateLine, type Rule, type Site, type SourceFile } from '../analyzer.js'
 import {
@@ -26,6 +29,7 @@ interface ManagedAddress {
   file: SourceFile
   cib: Cib
   resource: Resource
+  /** The virtual IP resource and those that groups and colocations keep on its node. */
   companions: Resource[]
 }
 
@@ -43,8 +47,8 @@ const listServices = ({ companions }: ManagedAddress): Resource[] =>
   companions.filter((companion) => !isAuxiliary(companion))
 
 /**
- * Any process can set a node attribute, so a rule on one may reflect a proxy check. Attributes that
- * start with # are built into Pacemaker.
+ * Whether a location rule ties the address to a custom node attribute. Any process can set one, so
+ * it may reflect a proxy check. Attributes that start with # are built into Pacemaker.
  */
 const followsAttribute = ({ cib, companions }: ManagedAddress): boolean =>
   companions
@@ -140,7 +144,7 @@ const noMonitor: Rule = {
   },
 }
 
-const movesBack: Rule = {
+const automaticFailback: Rule = {
   id: 'pacemaker/moves-back',
   title: 'The address moves back to a node that has returned',
   explanation: `If the preference for a node is higher than resource-stickiness, which is 0 by default, the address returns to that node as
@@ -223,7 +227,7 @@ const findExcludedNodes = (cib: Cib, resource: Resource): ExcludedNode[] => {
   return excludedNodes
 }
 
-const leftBehind: Rule = {
+const leftoverMaintenance: Rule = {
   id: 'pacemaker/left-behind',
   title: 'Maintenance mode, a standby or a ban keeps the address from moving',
   explanation: `These settings are meant for the time of a repair, but stay until somebody removes them. The cluster works as before, until
@@ -233,7 +237,7 @@ the address has to move.`,
       const buildSetCommand = (name: string): string =>
         `crm_resource --resource ${shellQuote(resource.id)} --meta --set-parameter ${name}`
 
-      const switches = [
+      const unmanagedSettings = [
         [
           getClusterProperty(cib, 'maintenance-mode'),
           isTrue,
@@ -251,7 +255,7 @@ the address has to move.`,
         ],
       ] as const
 
-      for (const [value, isSet, command] of switches) {
+      for (const [value, isSet, command] of unmanagedSettings) {
         if (value && isSet(value.text)) {
           yield {
             ...locateLine(file, value.line),
@@ -283,4 +287,9 @@ the address has to move.`,
   },
 }
 
-export const addressRules: readonly Rule[] = [proxyNotTracked, noMonitor, movesBack, leftBehind]
+export const addressRules: readonly Rule[] = [
+  proxyNotTracked,
+  noMonitor,
+  automaticFailback,
+  leftoverMaintenance,
+]

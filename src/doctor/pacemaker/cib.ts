@@ -1,4 +1,5 @@
-/** Pacemaker's configuration, the CIB, as cib.xml has it and `cibadmin --query` prints it. */
+// Parses Pacemaker's XML configuration, the CIB (Cluster Information Base), from cib.xml or the
+// output of `cibadmin --query`.
 
 import { posix } from 'node:path'
 import { parseXml, XmlElement, XmlError } from '@rgrove/parse-xml'
@@ -80,6 +81,7 @@ export const isTrue = (text: string | undefined): boolean => /^(true|on|yes|y|1)
 export const isFalse = (text: string | undefined): boolean =>
   /^(false|off|no|n|0)$/i.test(text ?? '')
 
+/** The value of Pacemaker's score INFINITY. */
 export const infiniteScore = 1_000_000
 
 export const parseScore = (text = '0'): number =>
@@ -156,6 +158,7 @@ export const cibReader: Reader<Cib> = {
 
       return {
         configuration,
+        // admin_epoch takes precedence over epoch.
         version:
           Number(root?.attributes.admin_epoch ?? 0) * 2 ** 32 + Number(root?.attributes.epoch ?? 0),
         nodes: selectTags(configuration, 'nodes', 'node'),

@@ -1,3 +1,6 @@
+// Finds the Pacemaker clusters that manage the API's virtual IP, and queries the fencing settings
+// and constraints in their CIB (Pacemaker's XML configuration).
+
 import type { ParsedFile, Site } from '../analyzer.js'
 import { kubernetesNamePattern, listProxiesOnHost } from '../keepalived/balancers.js'
 import { listApiProxies } from '../proxy/api-proxies.js'
@@ -63,7 +66,7 @@ const findApiAddresses = (
   return hasApiProxy || runsNothingElse ? virtualIps : []
 }
 
-/** Every node has a copy of the configuration. Only the newest counts. */
+/** Lists each cluster once. Every node has a copy of the CIB, so only the newest copy is used. */
 export const listApiClusters = (site: Site): ApiCluster[] => {
   const coveredAddresses = new Set<string | undefined>()
   const corosyncFiles = site.read(corosyncReader)
@@ -151,6 +154,7 @@ export const listColocatedResources = (cib: Cib, resource: Resource): Resource[]
     .map((constraint) => cib.resources.filter((other) => refersTo(cib, constraint, other)))
   const companions = new Set([resource])
 
+  // The loop also visits the resources that it adds, so indirect colocations are included.
   for (const companion of companions) {
     const group = companion.lineage.find(({ name }) => name === 'group')
     const inGroup = group ? cib.resources.filter(({ lineage }) => lineage.includes(group)) : []

@@ -1,9 +1,11 @@
+// Doctor rules for corosync.conf. Corosync provides membership and quorum to Pacemaker.
+
 import { type Analyzer, locateLine, type ParsedFile, type Rule, type Site } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import { corosyncReader, type ParsedCorosyncConfig } from './corosync.js'
 import { pacemakerHasEndpoint } from './hosts.js'
 
-/** A live host can also be in a Corosync cluster that has nothing to do with the API. */
+/** Leaves out Corosync clusters that are known not to manage the API's virtual IP. */
 const listRelevantConfigs = ({ discovery, read }: Site): ParsedFile<ParsedCorosyncConfig>[] =>
   read(corosyncReader).filter(
     ({ file }) =>

@@ -18,7 +18,7 @@ export interface ParsedCorosyncConfig {
   /** By path, such as `totem.crypto_hash`. A section has an empty text. */
   values: ReadonlyMap<string, LocatedValue>
   members: CorosyncMember[]
-  /** The first line that Corosync refuses. The values end there. */
+  /** The first syntax error. Parsing stops there, so `values` may be incomplete. */
   broken?: LocatedValue
 }
 
@@ -35,6 +35,7 @@ export const parseCorosync = (text: string): ParsedCorosyncConfig => {
   const getPath = (name: string): string =>
     [...openSections.slice(0, 3).map((section) => section.text), name].join('.')
 
+  // Returns an error message if the line is invalid.
   const readLine = (content: string, line: number): string | undefined => {
     const brace = content.indexOf('{')
     const colon = content.indexOf(':')

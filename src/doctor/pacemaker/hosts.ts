@@ -1,4 +1,4 @@
-/** What Pacemaker manages on a host. Used by machine discovery and by the live cluster rules. */
+// What Pacemaker manages on a host. Used by discovery and by the rules for running clusters.
 
 import type { DiscoveredFile, DiscoveredHost } from '../../model/discovery.js'
 import type { Reader } from '../analyzer.js'
@@ -18,7 +18,7 @@ const listResources = ({ files }: DiscoveredHost): Resource[] =>
 export const listPacemakerAddresses = (host: DiscoveredHost): string[] =>
   listResources(host).flatMap(({ address }) => address ?? [])
 
-/** Whether the Pacemaker of this host moves the address of the endpoint. */
+/** Whether this host's Pacemaker manages the control plane endpoint's virtual IP. */
 export const pacemakerHasEndpoint = (
   { endpoint }: DiscoveredTopology,
   host: DiscoveredHost,
@@ -33,7 +33,7 @@ export const isManagedByPacemaker = (host: DiscoveredHost, component: string): b
     ({ tag }) => tag.attributes.type?.replace(/@.*|\.service$/, '') === component,
   )
 
-/** The nodes that can hold the address of the endpoint, according to this host. */
+/** The Corosync nodes that can hold the endpoint's virtual IP, according to this host. */
 export const listPacemakerPeers = (
   discovery: DiscoveredTopology,
   host: DiscoveredHost,

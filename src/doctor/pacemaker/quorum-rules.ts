@@ -1,3 +1,6 @@
+// Doctor rules for Pacemaker quorum and fencing settings that can leave the API's virtual IP on no
+// node, or on several.
+
 import { locateLine, type Rule } from '../analyzer.js'
 import { getClusterProperty, selectTags } from './cib.js'
 import {

@@ -1,10 +1,13 @@
+// Applies the line edits (steps) of doctor's corrections to a file's text in memory, for the diff
+// that patch.ts prints.
+
 import { groupBy } from '../../base/group-by.js'
 import type { CorrectionStep } from '../correction.js'
 
 const getIndent = (line: string): string => /^[ \t]*/.exec(line)?.[0] ?? ''
 const isCode = (line: string): boolean => /^\s*[^\s#!]/.test(line)
 
-/** The comment at the end of a line. In an environment file, it would be a part of the value. */
+/** The comment at the end of a line. Empty for `NAME=VALUE`, where `#` is a part of the value. */
 const getTrailingComment = (line: string): string =>
   /^\s*(export )?\w+=/.test(line)
     ? ''
@@ -49,6 +52,7 @@ export const applyCorrectionSteps = (text: string, steps: readonly CorrectionSte
     const getLines = (verb: CorrectionStep['verb']): string[] =>
       lineSteps.flatMap((step) => (step.verb === verb ? step.lines : []))
 
+    // Corrections indent by two spaces, so convert that to the file's own unit.
     const indentLines = (indent: string, newLines: string[]): string[] =>
       newLines.map(
         (newLine) =>

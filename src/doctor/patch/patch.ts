@@ -1,3 +1,5 @@
+// Turns the corrections of doctor's findings into a unified diff. It changes no files.
+
 import { realpathSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { structuredPatch } from 'diff'
@@ -16,7 +18,7 @@ type OmittedCorrection = Pick<Finding, 'rule' | 'at'> & { reason: string }
 export interface Patch {
   /** A unified diff. Empty if no correction qualifies. */
   text: string
-  /** Where `patch -p1` applies it. */
+  /** The directory in which to run `patch -p1`. */
   folder: string
   /** The findings whose corrections were left out. `reason` is a phrase. */
   left: OmittedCorrection[]
@@ -99,7 +101,7 @@ export const buildCorrectionPatch = (
 
   const getTarget = ({ origin, ...file }: SourceFile): PatchTarget | undefined => {
     const { path, text } = origin ?? file
-    // patch does not follow a link. A pipe has no real path.
+    // Use the real path, because `patch` does not follow links. A pipe has none, so it is skipped.
     const realPath = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
     if (realPath && !targets.has(realPath)) {
       targets.set(realPath, { text, lines: getSourceLines({ path, text }), steps: [] })

@@ -1,3 +1,6 @@
+// Heuristics that tell from ports and names which haproxy backends and nginx upstreams serve the
+// Kubernetes API.
+
 /** The properties from which the purpose of a backend or upstream is inferred. */
 export interface BackendClues {
   /** Its own name and those of its frontends. */
@@ -46,7 +49,7 @@ const isProbablyApi = (clues: BackendClues): boolean => {
   if (!clues.passesThrough) return false
   if (hasApiPort(clues.listenPorts) || hasNameMatching(clues, kubernetesNames, /api/)) return true
 
-  // Port 443 of a control plane is often an ingress.
+  // Port 443 of a control plane is often an ingress, so a control plane name is not enough there.
   return (
     !clues.serverPorts.includes(443) &&
     (hasNameMatching(clues, kubernetesNames, controlPlaneNames) ||

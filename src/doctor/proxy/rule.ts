@@ -1,3 +1,5 @@
+// Building blocks that doctor's haproxy and nginx rules share.
+
 import type { Rule, Site, SourceFile } from '../analyzer.js'
 import { confirmFirst, createEdits, joinAdditions } from '../correction.js'
 import type { Mistake, Position } from '../finding.js'
@@ -35,18 +37,18 @@ export interface ProxyConfigError {
 export const toConfigErrorMistake = (
   proxyName: string,
   { host }: SourceFile,
-  refusal: ProxyConfigError,
+  configError: ProxyConfigError,
 ): Mistake => ({
   host,
-  at: refusal.at,
-  message: `${refusal.message}.`,
-  consequence: refusal.since
-    ? `From version ${refusal.since} on, ${proxyName} does not start with this file.`
+  at: configError.at,
+  message: `${configError.message}.`,
+  consequence: configError.since
+    ? `From version ${configError.since} on, ${proxyName} does not start with this file.`
     : `${proxyName} does not start with this file. If it still runs with an earlier one, its next restart fails.`,
-  harm: refusal.since ? undefined : 'cannot-start',
-  correction: refusal.correction.startsWith('#')
-    ? [refusal.correction]
-    : createEdits(refusal).replace(refusal, refusal.correction),
+  harm: configError.since ? undefined : 'cannot-start',
+  correction: configError.correction.startsWith('#')
+    ? [configError.correction]
+    : createEdits(configError).replace(configError, configError.correction),
 })
 
 /** Begins a correction after which clients see the certificate of the API servers. */

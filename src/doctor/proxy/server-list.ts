@@ -1,3 +1,6 @@
+// Doctor rules for a proxy's list of API servers and its listen address. Each is instantiated once
+// for haproxy and once for nginx.
+
 import { isIP } from 'node:net'
 import type { Rule, Site, SourceFile } from '../analyzer.js'
 import { confirmFirst, createEdits } from '../correction.js'

@@ -1,3 +1,6 @@
+// A common description of haproxy and nginx as API load balancers, so that other code need not know
+// either syntax.
+
 import type { Position } from '../finding.js'
 
 export type Place = Position
@@ -28,10 +31,11 @@ export interface ProxiedServer {
 }
 
 /**
- * haproxy's active check. `path` is set for the kind `http`. `getSectionTimeoutMs` is the limit of one check
+ * haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check
  * of a server that does not respond.
  */
 export interface ProxyCheck {
+  /** A TCP connect, a TLS hello, a full TLS handshake, an HTTP request, or anything else. */
   kind: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
   path?: string
   intervalMs: number

@@ -1,3 +1,6 @@
+// Parses a systemd service with its drop-ins and environment files, to find the command line that
+// it really runs.
+
 import { posix } from 'node:path'
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import { type Invocation, parseInvocation, splitArguments } from '../formats/command-line.js'
@@ -29,7 +32,7 @@ export interface Unit {
   lost: Setting[]
   /** True for a drop-in whose main unit was not given. */
   isDropIn: boolean
-  /** `words` is the command with its variables replaced. */
+  /** The parsed ExecStart. `words` is the command with its variables replaced. */
   start?: Invocation & { words: Setting[] }
   /** The drop-ins and environment files. */
   parts: SourceFile[]
@@ -82,6 +85,7 @@ const parseServiceSection = (file: SourceFile): Pick<Unit, 'service' | 'lost'> =
     if (head && key) {
       service.push({ key, value: text.slice(head.length), file, line })
     } else if (/^--\w/.test(text)) {
+      // Flags after a broken continuation. Rejoin them with ExecStart, keeping their line numbers.
       lost.push({ value: text, file, line })
       const command = service.at(-1)
       if (command?.key === 'ExecStart' && lost.length <= limits.includes) {
@@ -143,6 +147,7 @@ const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
 
   const args = splitArguments({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
   const { program } = parseInvocation(args)
+  // The slice leaves out haproxy, whose rules do not look at its flags.
   const needsEnvironmentFiles =
     clusterBinaries.slice(0, -1).includes(program) ||
     (containerLaunchers.test(program) && /\betcd\b/.test(command.value))
@@ -154,9 +159,10 @@ const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
   }
 
   let hasAllSettings = unit.lost.length === 0 && !unit.isDropIn
-  for (const { value, file, line } of needsEnvironmentFiles
+  const environmentFileEntries = needsEnvironmentFiles
     ? listUnitValues(unit, 'EnvironmentFile')
-    : []) {
+    : []
+  for (const { value, file, line } of environmentFileEntries) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, posix.basename(file.path, '.service'))
     const environmentFiles = siblings.find(path, file).filter((candidate) => candidate !== file)
     if (environmentFiles.length === 0 && !value.startsWith('-')) {
@@ -179,7 +185,7 @@ const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
   const expandedArgs = expandVariables(args, environment)
   const invocation = parseInvocation(expandedArgs)
 
-  // A backslash with a space after it is the cause of lost lines, not a further mistake.
+  // A broken continuation also leaves a stray argument, which must not be reported separately.
   const strays = unit.lost.length > 0 ? [] : invocation.strays
   return {
     ...invocation,
@@ -204,7 +210,7 @@ export const systemdReader: Reader<Unit> = {
     (file.path.endsWith('.service') ||
       /^\s*\[\w+\]/.test(getSourceLines(file).find((line) => !/^\s*([#;]|$)/.test(line)) ?? '')),
   parse: (file, siblings) => {
-    // Doubled backslashes are from a here-document of a script.
+    // Doubled backslashes come from a script's here-document, so treat the file as a template.
     if (isTemplate(file) || / \\\\\r?$/m.test(file.text)) {
       return void siblings.skip(file, undefined, templateReason)
     }

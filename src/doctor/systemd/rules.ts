@@ -1,10 +1,12 @@
+// Doctor rules for the systemd units of etcd, the Kubernetes components and haproxy.
+
 import { findNearestWord } from '../../base/nearest-word.js'
 import { type Analyzer, locateLine, type Rule } from '../analyzer.js'
 import { createEdits } from '../correction.js'
 import { getSourceLines, locateSetting } from '../formats/setting.js'
 import { brokenContinuation, clusterBinaries, listUnitValues, systemdReader } from './reader.js'
 
-/** No real command has this many lines. */
+/** Limits the findings for one unit. No real command has this many lines. */
 const maxLostLines = 100
 
 const lostFlags: Rule = {
@@ -48,7 +50,7 @@ purpose when they lose their lease. Other machines hide the loss, until the last
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
       const { start, isDropIn } = config
-      // systemd refuses to restart a unit of this type after a success, and older versions at all.
+      // Skip oneshot units, for which systemd restricts Restart=, and templates that may hide it.
       if (
         listUnitValues(config, 'Type').at(-1)?.value === 'oneshot' ||
         start?.file.origin?.hiddenFrom

@@ -1,3 +1,5 @@
+// Helpers for doctor's rules about haproxy backends that serve the Kubernetes API.
+
 import type { Rule, Site, SourceFile } from '../../analyzer.js'
 import { createEdits, type Located } from '../../correction.js'
 import type { Mistake } from '../../finding.js'
@@ -7,6 +9,7 @@ import { findOwnLines, type Section } from '../config.js'
 import { haproxyReader } from '../parse.js'
 import { parseServerOptions, type ServerOption } from '../servers.js'
 
+/** Lists the API backends whose settings no template or condition can change. */
 export const listCertainBackends = (site: Site): { file: SourceFile; backend: ApiBackend }[] =>
   site.read(haproxyReader).flatMap(({ file, config }) =>
     listApiBackends(config)

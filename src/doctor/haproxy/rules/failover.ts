@@ -1,3 +1,5 @@
+// Doctor rules for how quickly haproxy moves clients away from a failed API server.
+
 import {
   backendDetectMs,
   backendFailedMs,
@@ -81,6 +83,7 @@ const connectTimeout = defineBackendRule(
   },
   (backend) => {
     const { section, summary, config } = backend
+    // Negated so that NaN, an unreadable timeout, is not reported.
     if (!(summary.connectMs >= longConnectMs)) return undefined
 
     const line = findSetting(section, 'timeout', 'connect')
@@ -133,7 +136,7 @@ const noRedispatch = defineBackendRule(
       at: section.at,
       message: `${section.name} does not repeat a failed connection attempt with another server.`,
       consequence: `If an API server exits, its share of the new connections fails ${failureSpan ? `for ${formatOutageSpan(failureSpan)}` : 'until it is back'}.`,
-      // A longer outage belongs to the finding about the check.
+      // A longer outage is reported by slow-detection instead.
       outages:
         failureSpan && hasSeveralServers(backend) && failureSpan.highMs < seriousOutageMs
           ? [{ fault: 'apiserver-kill', span: failureSpan }]
@@ -176,7 +179,7 @@ const sessionsKept = defineBackendRule(
   },
 )
 
-/** Each kubelet, kube-proxy and controller keeps at least one connection. */
+/** A lower `maxconn` is reported: every kubelet, kube-proxy and controller keeps a connection. */
 const minConnectionLimit = 500
 
 const throttled = defineBackendRule(

@@ -5,6 +5,9 @@ import { listBackendServers, type ServerOption } from '../servers.js'
 import { parseHaproxyTime } from '../tokens.js'
 import { suggestRemovingOptions } from './backend-rule.js'
 
+/**
+ * The highest recommended value of each health check option: milliseconds, or a count for `fall`.
+ */
 const limits = [
   { name: 'inter', field: 'intervalMs', limit: 2000 },
   { name: 'fastinter', field: 'fastIntervalMs', limit: 500 },

@@ -1,3 +1,6 @@
+// Doctor rules for whether haproxy's health check really tests an API server's /readyz. A refusal
+// is evidence that the API servers reject anonymous requests, which changes the suggested fix.
+
 import type { Site } from '../../analyzer.js'
 import { createEdits } from '../../correction.js'
 import type { Mistake, Outage } from '../../finding.js'
@@ -10,8 +13,8 @@ import { defineBackendRule } from './backend-rule.js'
 import { buildReadyzCorrection, findBackendRefusal } from './readyz-correction.js'
 
 /**
- * Only a check that waits for a response detects a frozen process. None of these checks detects the
- * loss of etcd.
+ * Describes the failures that a check other than /readyz misses: always the loss of etcd, and also
+ * a frozen process unless the check waits for a response.
  */
 const describeUndetectedFailure = (
   kind: HealthCheck['kind'] | undefined,
@@ -35,6 +38,7 @@ const listChecks = ({ checks }: ApiBackend): HealthCheck[] =>
 const sendsNoRequest = ({ kind, isDirect }: HealthCheck): boolean =>
   isDirect && kind !== 'http' && kind !== 'custom'
 
+/** Finds an `option httpchk` that has no effect, because a later option selects another check. */
 const findOverriddenLine = (check: HealthCheck): Line | undefined =>
   sendsNoRequest(check) ? findOwnLines(check.section, 'option', 'httpchk').at(-1) : undefined
 
@@ -119,7 +123,8 @@ const noReadiness = defineBackendRule(
       at: findingLine.at,
       message: `The health check of ${section.name} tests only ${description}, not that the API server is ready.`,
       ...describeUndetectedFailure(check.kind),
-      // These distributions document such a check, because a better one needs credentials.
+      // Only a warning: distributions that reject anonymous requests, such as k3s, document this
+      // check, because a better one needs credentials.
       severity: refusal && 'warning',
       correction: buildReadyzCorrection(findingLine, check.section, refusal),
     }

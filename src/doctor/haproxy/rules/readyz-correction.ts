@@ -1,3 +1,6 @@
+// Builds the suggested fix that makes haproxy check /readyz. It depends on whether the API servers
+// accept anonymous requests, because a rejected check would mark all of them as down.
+
 import type { Site } from '../../analyzer.js'
 import { createEdits, type Located } from '../../correction.js'
 import {
@@ -39,7 +42,8 @@ const allowReadyzAdvice =
   'allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers'
 
 /**
- * `crt` is not among the corrected lines, because haproxy does not start while its file is missing.
+ * Explains how to get the check authorized. `crt` is only mentioned here instead of being added,
+ * because haproxy does not start while its file is missing.
  */
 const describePreparation = (refusal: AnonymousRefusal, offersCertificate: boolean): string[] => [
   `# ${refusal.reason}. First confirm that \`curl -k https://SERVER:6443/readyz\` gets status 401.`,
@@ -87,7 +91,7 @@ export const buildReadyzCorrection = (
     .flatMap(({ lines }) => lines)
     .findLast((line) => isRequest(line) && /authorization/i.test(line.words.join(' ')))
 
-  // `verify none` as a default would also apply to the servers that are verified now.
+  // Omit `verify none` if any server is verified, because the default would apply to it too.
   const verifiedServer = listBackendServers(section).find(verifiesCertificate)
   const tlsLine = `default-server check check-ssl${verifiedServer || allServersHave('ca-file') ? '' : ' verify none'}`
   const cleanup = [

@@ -1,3 +1,5 @@
+// Doctor rules for an unprotected haproxy statistics page.
+
 import type { Rule, Site } from '../../analyzer.js'
 import { createEdits } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
@@ -21,8 +23,8 @@ const openAdmin: Rule = {
     '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
   *check(site) {
     for (const { file, config } of listApiConfigs(site)) {
-      for (const page of config.sections.filter(isFrontend)) {
-        const [adminLine] = findOwnLines(page, 'stats', 'admin', 'if', 'TRUE')
+      for (const frontend of config.sections.filter(isFrontend)) {
+        const [adminLine] = findOwnLines(frontend, 'stats', 'admin', 'if', 'TRUE')
         const accessControls = [
           ['stats', 'auth'],
           ['stats', 'http-request'],
@@ -30,13 +32,13 @@ const openAdmin: Rule = {
           ['tcp-request'],
         ]
 
-        const isExposed = listFrontendListeners(page).some(
+        const isExposed = listFrontendListeners(frontend).some(
           ({ address }) => address && !isLoopback(address),
         )
         if (
           !adminLine ||
           !isExposed ||
-          accessControls.some((prefix) => findSetting(page, ...prefix))
+          accessControls.some((prefix) => findSetting(frontend, ...prefix))
         ) {
           continue
         }
@@ -44,7 +46,7 @@ const openAdmin: Rule = {
         yield {
           host: file.host,
           at: adminLine.at,
-          message: `The statistics page of ${page.name} accepts commands without a password.`,
+          message: `The statistics page of ${frontend.name} accepts commands without a password.`,
           consequence: 'Whoever reaches the port can take every API server out of service.',
           correction: createEdits(adminLine).remove(adminLine),
         }
@@ -70,22 +72,23 @@ const knownPassword: Rule = {
     'it can disable them. The rule reports a page on all addresses whose password is common, or the name of its user.',
   *check(site) {
     for (const { file, config } of listApiConfigs(site)) {
-      const pages = config.sections.filter(
+      const httpFrontends = config.sections.filter(
         (section) => isFrontend(section) && getProxyMode(section) === 'http',
       )
 
-      for (const page of pages) {
-        const login = getInheritanceChain(page)
+      for (const frontend of httpFrontends) {
+        const authLine = getInheritanceChain(frontend)
           .flatMap((section) => findOwnLines(section, 'stats', 'auth'))
           .find(({ words }) => isGuessable(words[2] ?? ''))
 
-        if (!login || !listFrontendListeners(page).some(({ address }) => address === '*')) continue
+        if (!authLine || !listFrontendListeners(frontend).some(({ address }) => address === '*'))
+          continue
 
         yield {
           host: file.host,
-          at: login.at,
-          message: `The statistics page of ${page.name} listens on all addresses, and its password is easy to guess.`,
-          consequence: `Whoever reaches the port ${findSetting(page, 'stats', 'admin') ? 'can take every API server out of service' : 'sees all servers and their state'}.`,
+          at: authLine.at,
+          message: `The statistics page of ${frontend.name} listens on all addresses, and its password is easy to guess.`,
+          consequence: `Whoever reaches the port ${findSetting(frontend, 'stats', 'admin') ? 'can take every API server out of service' : 'sees all servers and their state'}.`,
           correction: [
             '# Replace it with the output of `openssl rand -hex 16`, here and in your monitoring. Or bind the page to 127.0.0.1.',
           ],

@@ -1,3 +1,6 @@
+// Doctor rules for how haproxy forwards API connections: idle timeouts, TLS passthrough, the PROXY
+// protocol and the legacy insecure port.
+
 import type { Rule } from '../../analyzer.js'
 import { confirmFirst, type Located } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
@@ -65,7 +68,7 @@ const httpMode = defineBackendRule(
       (httpSections[0] && findSetting(httpSections[0], 'mode')) ??
       tlsServer?.line
 
-    // A frontend in mode http with a backend in mode tcp does not start.
+    // An http frontend with a tcp backend does not start at all, which haproxy/broken reports.
     if (!findingLine || (httpSections.length > 0 && getProxyMode(section) === 'tcp')) {
       return undefined
     }
