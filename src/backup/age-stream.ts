@@ -1,11 +1,9 @@
+// Encrypts and decrypts the payload of an age file (age-encryption.org/v1, "Payload") with
+// OpenSSL's ChaCha20-Poly1305. The age-encryption package handles the header for all key types, but
+// its cipher is written in JavaScript and would dominate the duration of a backup.
+
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import type { Decrypter } from 'age-encryption'
-
-/*
- * Encrypts and decrypts the payload of an age file (age-encryption.org/v1, "Payload") with
- * OpenSSL's ChaCha20-Poly1305. The age-encryption package handles the header for all key types, but
- * its cipher is written in JavaScript and would dominate the duration of a backup.
- */
 
 const chunkBytes = 64 * 1024
 const tagBytes = 16

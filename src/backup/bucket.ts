@@ -37,11 +37,14 @@ async function* splitIntoParts(
   if (bufferedBytes > 0) yield Buffer.concat(pieces)
 }
 
-/** A directory in a bucket of Amazon S3 or a compatible server. Throws backup-bucket-unusable. */
+/** Opens a backup location in an S3 bucket. Its methods throw backup-bucket-unusable. */
 export const openBucket = (url: string, bucket: string, directory: string): BackupLocation => {
   const prefix = directory === '' ? '' : directory.replace(/\/*$/, '/')
 
-  const connect = async (): Promise<{ client: S3Client; explain: (error: unknown) => unknown }> => {
+  const connect = async (): Promise<{
+    client: S3Client
+    toProblem: (error: unknown) => unknown
+  }> => {
     const access = await findS3Access().catch((cause: unknown) => {
       throw problemError(
         'backup-bucket-unusable',
@@ -50,7 +53,7 @@ export const openBucket = (url: string, bucket: string, directory: string): Back
       )
     })
 
-    const explain = (cause: unknown): unknown => {
+    const toProblem = (cause: unknown): unknown => {
       if (!(cause instanceof S3Error || cause instanceof TransportError)) return cause
 
       return problemError(
@@ -60,15 +63,15 @@ export const openBucket = (url: string, bucket: string, directory: string): Back
       )
     }
 
-    return { client: new S3Client(access, bucket, dialDirectly), explain }
+    return { client: new S3Client(access, bucket, dialDirectly), toProblem }
   }
 
   const withClient = async <T>(work: (client: S3Client) => Promise<T>): Promise<T> => {
-    const { client, explain } = await connect()
+    const { client, toProblem } = await connect()
     try {
       return await work(client)
     } catch (error) {
-      throw explain(error)
+      throw toProblem(error)
     } finally {
       client.close()
     }
@@ -95,7 +98,7 @@ export const openBucket = (url: string, bucket: string, directory: string): Back
     list,
     prepare: async () => {
       await list()
-      // The credentials may not include the permission to list uploads.
+      // Best effort: the credentials may not include the permission to list uploads.
       await withClient(abortAbandonedUploads).catch(fallBackTo(undefined))
     },
     write: (name, source) =>
@@ -110,11 +113,11 @@ export const openBucket = (url: string, bucket: string, directory: string): Back
         return bytes
       }),
     read: async function* (name) {
-      const { client, explain } = await connect()
+      const { client, toProblem } = await connect()
       try {
         yield* client.read(prefix + name)
       } catch (error) {
-        throw explain(error)
+        throw toProblem(error)
       } finally {
         client.close()
       }

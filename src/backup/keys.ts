@@ -1,3 +1,6 @@
+// Chooses the keys that encrypt and decrypt backups with age: a passphrase, the user's keys, or by
+// default a key that quorate generates in the local state directory.
+
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -78,7 +81,9 @@ const createPassphraseEncrypter =
   (passphrase: string): Encrypter =>
   async () => {
     const age = await import('age-encryption')
-    const [writer, reader] = [new age.Encrypter(), new age.Decrypter()]
+    const writer = new age.Encrypter()
+    // Only used to read the generated file key back from the header.
+    const reader = new age.Decrypter()
     writer.setPassphrase(passphrase)
     reader.addPassphrase(passphrase)
 
@@ -131,7 +136,7 @@ export const createEncrypter = async (
   const encrypter = (): Promise<AgeStart> =>
     startFileForRecipients(localKey ? [localKey.recipient] : (keys.recipients ?? []))
 
-  // An unusable key is reported before the data is read.
+  // A test call, so that an unusable key is reported before any data is read.
   await encrypter()
   return { encrypter, ...(localKey ? { keyFile: localKey.path } : {}) }
 }

@@ -111,10 +111,12 @@ const openDirectory = (text: string): BackupLocation => {
     },
     prepare: async () => {
       await mkdir(directory, { recursive: true, mode: 0o700 })
-      // Other computers can be writing to the same directory.
-      for (const name of (await readdir(directory)).filter((entry) =>
-        partialFilePattern.test(entry),
-      )) {
+
+      // Other computers may be writing here, so delete only partial files older than a day.
+      const partialFiles = (await readdir(directory)).filter((name) =>
+        partialFilePattern.test(name),
+      )
+      for (const name of partialFiles) {
         const { mtimeMs } = await stat(join(directory, name))
         if (mtimeMs < Date.now() - 86_400_000) await rm(join(directory, name))
       }

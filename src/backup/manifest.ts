@@ -1,3 +1,6 @@
+// The backup format: the manifest, the names of the files inside the archive, and the names of
+// backups and of their verification markers.
+
 /** Content of `backup.json`, the first file in a backup. See docs/reference/backup-format.md. */
 export interface Manifest {
   /** Version of the format. Higher versions are rejected. */
@@ -13,8 +16,8 @@ export interface Manifest {
   /** `lab` = machines created on this computer. `hosts` = existing hosts. */
   place: 'lab' | 'hosts'
   /**
-   * quorate only observed the cluster. The backup has the files of its machines, and no cluster
-   * file.
+   * Set for a cluster that quorate monitors but does not manage. Such a backup contains the files
+   * of its machines instead of a cluster file.
    */
   observed?: true
   versions: { quorate: string; kubernetes: string; etcd: string }
@@ -40,8 +43,8 @@ export const snapshotName = 'etcd.db'
 /** The last applied configuration, including the cluster file. */
 export const appliedName = 'applied.json'
 /**
- * The change that was begun last. If it has a higher number than the applied one, it was not
- * completed.
+ * The record of the most recently started change. If its number is higher than that in
+ * applied.json, the change did not complete.
  */
 export const intendedName = 'intended.json'
 export const clusterFileName = 'cluster.yaml'

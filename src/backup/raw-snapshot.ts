@@ -1,3 +1,6 @@
+// Reads a raw etcd snapshot, such as one from `etcdctl snapshot save`. Unlike a quorate backup it
+// has no manifest, so the facts about its cluster are read from the data itself.
+
 import { SnapshotCheck } from '../client/etcd-snapshot.js'
 import { parseLeaseRenewTime } from '../etcd/data-copies.js'
 import { problemError } from '../model/problem.js'
@@ -71,7 +74,7 @@ export interface SnapshotFacts {
   kubernetes?: string
   /** The certificates of the cluster's CA, PEM. */
   authority?: string
-  /** See `listSecretForms`. */
+  /** How its Secrets are stored: `plain`, or the names of quorate's encryption keys. */
   forms: string[]
 }
 
@@ -97,6 +100,7 @@ export const inspectSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       return value?.toString('latin1', 0, 4) === 'k8s\0' ? value : Buffer.alloc(0)
     }
 
+    // The scheduler renews its lease constantly, so the last renewal dates the snapshot.
     const at = parseLeaseRenewTime(await readUnencryptedObject('leases', 'kube-scheduler'))
 
     const kubeadmConfig = String(await readUnencryptedObject('configmaps', 'kubeadm-config'))

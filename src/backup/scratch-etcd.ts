@@ -1,3 +1,6 @@
+// Starts a throwaway single-member etcd from a snapshot, so that the snapshot can be inspected,
+// verified or compacted without touching the cluster's etcd.
+
 import { rm, stat } from 'node:fs/promises'
 import { createConnection } from 'node:net'
 import { resolve } from 'node:path'
@@ -50,7 +53,8 @@ const runScratchEtcd = async <T>(
   const dataDir = generateTempPath(runnerPath)
 
   // For etcd, `host:port` is the name of the socket.
-  const [clientUrl, peerUrl] = ['unix://localhost:1', 'unix://localhost:2']
+  const clientUrl = 'unix://localhost:1'
+  const peerUrl = 'unix://localhost:2'
   const memberFlags = [
     '--name=scratch',
     `--data-dir=${dataDir}`,
@@ -94,6 +98,7 @@ const runScratchEtcd = async <T>(
       hasExited = true
     })
     const client = new EtcdClient({ host: 'localhost', port: 1, dial, deadlineMs })
+    // The runner kills etcd when its standard input closes.
     const stop = (): void => void etcd.stdin.end()
     signal?.addEventListener('abort', stop)
 

@@ -2,9 +2,10 @@ import type { EtcdClient } from '../client/etcd.js'
 import { identityProvider } from '../features/encryption/render.js'
 
 const rangeStart = '/registry/secrets/'
+/** `0` follows `/` in ASCII, so the range covers exactly the keys with the prefix above. */
 const rangeEnd = '/registry/secrets0'
 
-/** A Secret has at most 1 MiB. */
+/** A Secret can be 1 MiB, so this limits a page to about 50 MiB. */
 const pageSize = 50
 
 /**

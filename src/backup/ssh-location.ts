@@ -1,3 +1,6 @@
+// Stores backups in a directory on another host (`user@host:path`), by running shell commands over
+// SSH.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { discardError, fallBackTo } from '../base/trace.js'
@@ -96,8 +99,8 @@ export const openSshLocation = (text: string, host: string, directory: string): 
           bytes: Number.parseInt(line, 10),
         }))
     },
-    // An interrupted upload leaves its .part file, because the host cannot tell that it is
-    // incomplete.
+    // Also deletes .part files older than a day. An interrupted upload leaves one behind, because
+    // the host cannot tell that it is incomplete.
     prepare: async () => {
       const quotedDirectory = shellQuote(directory)
       await run(

@@ -20,9 +20,9 @@ export interface UnpackedBackup {
 
 /**
  * Reads a complete backup and verifies the digest of every file. Writes the snapshot to
- * `snapshotPath` with mode 0600, or only verifies it if no path is given. Throws
- * backup-place-unusable if it cannot be written, backup-key-wrong, backup-damaged if a file is
- * missing or differs, and backup-too-new if a later version of quorate made the backup.
+ * `snapshotPath` with mode 0600, or only verifies it if no path is given. Throws backup-key-wrong,
+ * backup-damaged (a file is missing or differs), backup-too-new (a later format) or
+ * backup-place-unusable (the snapshot cannot be written).
  */
 export const unpackBackup = async (
   source: AsyncIterable<Uint8Array>,
@@ -105,7 +105,7 @@ export const storeSnapshot = async (
   body: AsyncIterable<Uint8Array>,
   path: string | undefined,
 ): Promise<{ bytes: number; sha256: string }> => {
-  // The backup is not damaged if this computer cannot store its content.
+  // Report local write errors separately, so that they are not mistaken for a damaged backup.
   const withStorageError = <T>(work: Promise<T> | undefined): Promise<T | undefined> =>
     Promise.resolve(work).catch((cause: unknown) => {
       throw problemError(

@@ -1,14 +1,12 @@
+// Atomic file writes: after a killed process or a power failure, a reader finds either the complete
+// file or none. A new file is written next to its final path, flushed to disk and renamed. Then the
+// directory is flushed; otherwise a power failure could undo the rename.
+
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, link, open, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { isRunning } from './is-running.js'
 import { discardError, fallBackTo } from './trace.js'
-
-/*
- * Atomic file writes: after a killed process or a power failure, a reader finds either the complete
- * file or none. A new file is written next to its final path, flushed to disk and renamed. Then the
- * directory is flushed; otherwise a power failure could undo the rename.
- */
 
 export interface WriteOptions {
   /** Default 0600. */
@@ -108,6 +106,7 @@ export const replaceFile = (
 export const createFile = async (path: string, content: string): Promise<boolean> => {
   const commit = async (tempPath: string): Promise<void> => {
     await syncPath(tempPath)
+    // Unlike a rename, a hard link fails if the file exists.
     await link(tempPath, path)
     await rm(tempPath)
     await syncPath(dirname(path))

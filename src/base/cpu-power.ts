@@ -1,3 +1,6 @@
+// Estimates this computer's CPU capacity: the number of usable CPUs, times their speed in a short
+// benchmark relative to a reference core.
+
 import { generateKeyPairSync, sign, verify } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'

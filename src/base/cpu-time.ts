@@ -1,3 +1,5 @@
+// Reads the CPU usage of this computer and of single processes from /proc.
+
 import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 

@@ -1,3 +1,6 @@
+// Hooks for the debug trace, which records operations and ignored errors. Code ignores an error
+// through `discardError` or `fallBackTo`, so that it still appears in the trace.
+
 /** One operation in the trace. Only the first call of `end` or `fail` counts. */
 export interface Span {
   end(outcome: string): void
@@ -11,8 +14,8 @@ export interface SpanOptions {
 
 export interface Tracer {
   start(name: string, options?: SpanOptions): Span
-  /** The stack of `site` shows the code that discards the error. */
-  discard(error: unknown, site: Error, elapsedMs?: number): void
+  /** The stack of `callSite` shows the code that discards the error. */
+  discard(error: unknown, callSite: Error, elapsedMs?: number): void
 }
 
 let tracer: Tracer | undefined
@@ -58,12 +61,12 @@ export const discardError = (error: unknown): undefined => {
 export const fallBackTo = <T>(value: T): ((error: unknown) => T) => {
   if (!tracer) return () => value
 
-  // When the handler runs, the caller is no longer on the stack.
-  const site = new Error()
+  // Capture the stack now: when the handler runs, the caller is no longer on it.
+  const callSite = new Error()
   const startedMs = performance.now()
 
   return (error) => {
-    tracer?.discard(error, site, performance.now() - startedMs)
+    tracer?.discard(error, callSite, performance.now() - startedMs)
     return value
   }
 }

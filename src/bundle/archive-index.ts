@@ -1,3 +1,6 @@
+// Validates an archive from `quorate bundle export` before it is imported. The archive contains an
+// index, followed by cached build artefacts ("objects"), each in a directory objects/LABEL.
+
 import { createReadStream } from 'node:fs'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
@@ -12,7 +15,7 @@ export interface ArchiveIndex {
    * Architecture of the lab parts, and of bundles that record none, spelled as in process.arch.
    */
   arch: string
-  /** Files in the cache that describe finished bundles: name and content. */
+  /** The content of each ready-*.json file by name. Such a file describes one complete bundle. */
   ready: Record<string, string>
   /**
    * sha256 of each object's list of digests, by label. The list contains the digest of every file.
@@ -83,6 +86,7 @@ export const readBundleArchive = async (
         }
       }
 
+      // Tar type 2 is a symbolic link.
       if (entry.type === '2') links.add(parts.join('/'))
     }
   } catch (error) {

@@ -1,3 +1,8 @@
+// The last stage of a bundle build: turns the binaries into container images, a pre-filled
+// /var/lib/containerd (the "store") and the file tree for machines (the "layer"). Each is an
+// artefact in the cache, where its label is its directory name. Pins are the entries of
+// bundle.yaml.
+
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { canRunLocally } from '../base/architecture.js'
@@ -29,24 +34,23 @@ import { runTaskGroup } from './task-group.js'
 const imagePackages = ['nftables', 'conntrack', 'netbase']
 
 /**
- * Builds the parts of a bundle that derive from others: the images, containerd's directory and the
- * layer. Runs while the binaries and the root file system are still being added to the cache, and
- * starts each part as soon as its inputs exist. The caller must abort it if an input fails.
+ * Runs while the binaries and the root file system are still being added to the cache, and starts
+ * each artefact as soon as its inputs exist. The caller must abort it if an input fails.
  *
- * Without `forLab`, it needs no root file system and omits containerd's directory. `previous` is an
- * earlier bundle with the same binaries. Its root file system and matching images are reused,
- * because building new ones needs a Debian mirror.
+ * Without `forLab`, it needs no root file system and omits the store. `previous` is an earlier
+ * bundle with the same binaries. Its root file system and matching images are reused, because
+ * building new ones needs a Debian mirror.
  */
 export const assembleBundle = async (
   { kubernetesVersion, optional = [], kubernetesDigest }: BundleSpec,
   { source, labels: binaryLabels }: BinaryLocations,
-  work: BundleBuildContext,
+  context: BundleBuildContext,
   {
     forLab = true,
     previous,
   }: { forLab?: boolean; previous?: Pick<ReadyBundle, 'rootfs' | 'images'> | undefined } = {},
 ): Promise<ReadyBundle> => {
-  const { cache, dir, pins, emit, options } = work
+  const { cache, dir, pins, emit, options } = context
   const getLabels = (names: Iterable<string>): string[] =>
     [...new Set([...names].map((name) => getBinaryLabel(binaryLabels, name)))].sort()
 
@@ -57,7 +61,7 @@ export const assembleBundle = async (
   const inputs = [...getLabels(binaryLabels.keys()), ...(forLab ? [debianLabel] : [])]
 
   /** Defines a cached artefact that is built from other artefacts. */
-  const definePart = (
+  const defineArtefact = (
     name: string,
     recipe: unknown,
     dependencies: string[],
@@ -76,7 +80,8 @@ export const assembleBundle = async (
     return { label, produce }
   }
 
-  // The binaries of an unpinned version are already cached. All others are statically linked.
+  // Only the binaries of a Kubernetes version that quorate does not pin can need shared libraries.
+  // They are already cached, so their ELF headers can be read now.
   const linkages = new Map(
     await Promise.all(
       (pins.unpinned?.release.programs ?? []).map(
@@ -105,15 +110,17 @@ export const assembleBundle = async (
       ...(needsDebian ? [debianLabel] : []),
     ]
 
-    return definePart(`image-${pin.program}`, pin, dependencies, async (outDir, signal) => {
+    return defineArtefact(`image-${pin.program}`, pin, dependencies, async (outDir, signal) => {
       const build = (content: ImageFilesAndLayers): Promise<void> =>
         buildPinnedImage(outDir, pin, pins.processor, content)
+
+      // First choice: build on the official image, which needs no Debian packages.
       const base =
         baseBinaries[0] === undefined
           ? undefined
           : await readBaseImage(dirname(getBinaryPath(baseBinaries[0])))
-      const onBase = base && collectContentOnBase(pin, getBinaryPath, base, linkage)
-      if (onBase) return await build(onBase)
+      const contentOnBase = base && collectContentOnBase(pin, getBinaryPath, base, linkage)
+      if (contentOnBase) return await build(contentOnBase)
       if (needsDebian && !canRunLocally(pins.processor)) {
         throw problemError('image-needs-debian', {
           image: pin.reference,
@@ -121,11 +128,13 @@ export const assembleBundle = async (
         })
       }
 
-      // The root file system has no ipset.
+      // Second choice: take any Debian files from the lab's root file system. That does not work
+      // for an iptables image, because the root file system has no ipset.
       if (!needsDebian || (cache.find(debianLabel) && !pin.iptables)) {
         return await build(await collectContentFromDebian(pin, getBinaryPath, rootfs, linkage))
       }
 
+      // Otherwise, download and unpack the Debian packages.
       const debianDir = join(outDir, 'debian')
 
       const download = (reportProgress: ReportAmount): Promise<void> => {
@@ -162,7 +171,8 @@ export const assembleBundle = async (
     withImageStore(outDir, getBinaryPath, signal, async (add) => {
       let addedCount = 0
 
-      // Until all inputs exist, the estimate of the remaining time would measure other steps.
+      // Show progress only once all inputs exist. Before that, the time estimate would measure
+      // other steps.
       const showProgress = (): void => {
         if (inputs.every(cache.find)) reportProgress(addedCount, images.length, 'images')
       }
@@ -180,7 +190,7 @@ export const assembleBundle = async (
       ])
     })
 
-  const store = definePart(
+  const store = defineArtefact(
     'store',
     imageLabels,
     getLabels(['containerd', 'ctr']),
@@ -196,17 +206,17 @@ export const assembleBundle = async (
 
   const versions = getBinaryVersions(pins)
   const installedLabels = getLabels(Object.values(pins.install).flat())
-  const layer = definePart(
+  const layer = defineArtefact(
     'layer',
     [pins.install, versions, ...(forLab ? [] : ['for hosts'])],
     installedLabels,
     (outDir, signal) => buildMachineLayer(outDir, pins, getBinaryPath, { forLab, signal }),
   )
 
-  const parts = [...images, ...(forLab ? [store] : []), layer]
+  const artefacts = [...images, ...(forLab ? [store] : []), layer]
   await runTaskGroup(options.signal, (signal) => [
     cache.waitFor(inputs, signal),
-    ...parts.map(({ produce }) => produce(signal)),
+    ...artefacts.map(({ produce }) => produce(signal)),
   ])
 
   return {
@@ -228,7 +238,10 @@ export const assembleBundle = async (
       ? { emptyEtcdSnapshot: join(cache.getPath(layer.label), 'root', snapshotPath) }
       : {}),
     digest: await contentKey(pins, dir),
-    objects: await readObjectDigests(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
+    objects: await readObjectDigests(cache.root, [
+      ...inputs,
+      ...artefacts.map(({ label }) => label),
+    ]),
   }
 }
 

@@ -1,3 +1,6 @@
+// Keeps the layers of official images in the bundle cache, so that quorate can build its images on
+// top of them.
+
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile, rm, stat } from 'node:fs/promises'

@@ -1,3 +1,7 @@
+// Gets a bundle's binaries into the cache from one of two sources: `releases` downloads the
+// official builds, and `modules` compiles them from Go modules. Pins are the entries of
+// bundle.yaml, and a label is the name of a directory in the cache.
+
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -11,7 +15,7 @@ import { runTaskGroup } from './task-group.js'
 
 export interface BundleBuildContext {
   cache: Cache
-  /** Directory of the pins. */
+  /** The directory with bundle.yaml and the Go modules. */
   dir: string
   pins: Pins
   emit: Emit
@@ -26,8 +30,8 @@ export interface BinaryLocations {
 }
 
 /**
- * What a source compiles and what it downloads. A module without a listed release is compiled for
- * both.
+ * Selects the Go modules to compile and the releases to download. An optional add-on (`only`) that
+ * has no release is compiled with either source.
  */
 const splitPins = (
   source: Source,
@@ -79,10 +83,10 @@ export const locateBinaries = async (
  */
 export const withBinaries = async <T>(
   [source, ...fallbacks]: readonly [Source, ...Source[]],
-  work: BundleBuildContext,
-  use: (binaries: BinaryLocations, work: BundleBuildContext) => Promise<T>,
+  context: BundleBuildContext,
+  use: (binaries: BinaryLocations, context: BundleBuildContext) => Promise<T>,
 ): Promise<T> => {
-  const { cache, dir, pins, emit, options } = work
+  const { cache, dir, pins, emit, options } = context
   const binaries = await locateBinaries(source, pins, dir)
   try {
     const [result] = await runTaskGroup(options.signal, (signal) => {
@@ -103,7 +107,7 @@ export const withBinaries = async <T>(
           : undefined
 
       return [
-        use(binaries, { ...work, options: taskOptions }),
+        use(binaries, { ...context, options: taskOptions }),
         Promise.resolve(compilation),
         Promise.resolve(download),
       ] as const
@@ -123,6 +127,6 @@ export const withBinaries = async <T>(
 
     const text = `${url}: ${error.summary}. Compiling the binaries instead, which takes minutes`
     emit({ type: 'note', level: 'warning', text })
-    return withBinaries([next, ...rest], work, use)
+    return withBinaries([next, ...rest], context, use)
   }
 }

@@ -1,3 +1,5 @@
+// Derives from a cluster which bundle (the set of binaries and images for its machines) it needs.
+
 import { getDefaultArch } from '../base/architecture.js'
 import { usesIptables } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
@@ -9,13 +11,13 @@ export interface BundleSpec {
   /** The architecture of the machines. Default: `getDefaultArch`. */
   processor?: string | undefined
   /**
-   * Values of `only` in bundle.yaml. Binaries and images with another value are neither compiled
-   * nor downloaded.
+   * The optional components to include, such as `metallb`. bundle.yaml marks their entries with
+   * `only`. The other optional components are neither compiled nor downloaded.
    */
   optional?: readonly string[]
   /**
-   * For an unpinned version: the digest that its binaries must have. Default: the most recently
-   * cached binaries.
+   * For a Kubernetes version whose digests quorate does not pin: the digest that its binaries must
+   * have. Default: the most recently cached binaries.
    */
   kubernetesDigest?: string | undefined
 }

@@ -43,11 +43,15 @@ export const isForLabs = <T extends Bundle>(bundle: T): bundle is T & LabBundle 
  */
 export type Source = 'modules' | 'releases'
 
-/** A bundle with its parts, for list, verify and export. */
+/**
+ * A completely built bundle as the cache records it, with the details for list, verify and export.
+ */
 export interface ReadyBundle extends Bundle {
   source: Source
-  /** The optional parts that it contains. */
+  /** The optional components that it contains, such as `metallb`. */
   optional?: readonly string[]
-  /** sha256 of the list of digests of every object, by the object's label (NAME-KEY). */
+  /**
+   * The cached artefacts that it consists of: directory name to the sha256 of its manifest.json.
+   */
   objects: Record<string, string>
 }

@@ -1,3 +1,7 @@
+// The local build cache, shared by concurrent quorate processes. Each artefact (binaries, an image,
+// a root file system) is a directory objects/LABEL. The label is NAME-KEY, where KEY is a hash of
+// the build inputs. An artefact is complete once it has a manifest, which lists its files' digests.
+
 import { existsSync } from 'node:fs'
 import {
   chmod,
@@ -30,8 +34,8 @@ export const cacheRoot = (): string =>
 export interface ProduceOptions {
   signal?: AbortSignal
   /**
-   * Called once if another build creates the same artefact; `holder` is "quorate, process 123,
-   * since 06:12:01".
+   * Called once before waiting for another process that builds the same artefact. `holder` is, for
+   * example, "quorate, process 123, since 06:12:01".
    */
   waiting?: (holder: string) => void
 }
@@ -50,7 +54,7 @@ export interface Cache {
   find(label: string): string | undefined
   /**
    * Returns the directory of an artefact and creates it if it does not exist. `build` fills a
-   * temporary directory. The directory is renamed to its final path only when its list of digests
+   * temporary directory. The directory is renamed to its final path only when its manifest
    * is complete and everything is on disk, so the remains of a killed build are never used. If two
    * builds run at once, the second waits and uses the result of the first.
    */
@@ -60,7 +64,7 @@ export interface Cache {
     options?: ProduceOptions,
   ): Promise<string>
   /**
-   * Moves a finished directory with its list, on the same disk, into the cache. An existing
+   * Moves a finished directory with its manifest, on the same disk, into the cache. An existing
    * artefact stays, because machines may use it.
    */
   adopt(label: string, dir: string, options?: ProduceOptions): Promise<string>
@@ -76,9 +80,9 @@ export interface Cache {
 }
 
 export const openCache = (root: string = cacheRoot()): Cache => {
-  const place = (label: string): string => join(root, 'objects', label)
+  const getPath = (label: string): string => join(root, 'objects', label)
   const find = (label: string): string | undefined =>
-    existsSync(join(place(label), manifestName)) ? place(label) : undefined
+    existsSync(join(getPath(label), manifestName)) ? getPath(label) : undefined
 
   const scratch = <T>(
     label: string,
@@ -88,7 +92,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
 
   return {
     root,
-    getPath: place,
+    getPath,
     find,
     waitFor: async (labels, signal) => {
       await until(
@@ -106,7 +110,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
         await build(tmp)
         await writeManifest(tmp, options.signal)
         await syncTree(tmp)
-        return moveTo(tmp, place(label))
+        return moveTo(tmp, getPath(label))
       }
 
       return withLock(
@@ -118,15 +122,16 @@ export const openCache = (root: string = cacheRoot()): Cache => {
     },
     adopt: async (label, dir, options = {}) =>
       find(label) ??
-      withLock(root, label, options, async () => find(label) ?? moveTo(dir, place(label))),
+      withLock(root, label, options, async () => find(label) ?? moveTo(dir, getPath(label))),
     remove: async (label) => {
       const trashPath = join(root, 'tmp', `${label}.unused`)
       await mkdir(dirname(trashPath), { recursive: true })
-      await rename(place(label), trashPath)
+      await rename(getPath(label), trashPath)
       await rm(trashPath, { recursive: true, force: true })
     },
     sweep: async () => {
       for (const name of await readdir(join(root, 'tmp')).catch(fallBackTo([]))) {
+        // Names are LABEL.SUFFIX. If the label is locked, its build is still running.
         const lock = await tryProcessLock(lockName(root, name.replace(/\.[^.]*$/, '')))
         if (!lock) continue
 
@@ -153,13 +158,13 @@ const lockName = (root: string, label: string): string => `bundle ${join(root, '
 const withLock = async <T>(
   root: string,
   label: string,
-  { signal, waiting }: ProduceOptions,
+  { signal, waiting: onLockWait }: ProduceOptions,
   work: () => Promise<T>,
 ): Promise<T> => {
   const tryLock = async (): Promise<ProcessLock | undefined> => {
     const lock = await tryProcessLock(lockName(root, label))
-    if (!lock) waiting?.(await describeLockHolder(root, label))
-    waiting = undefined
+    if (!lock) onLockWait?.(await describeLockHolder(root, label))
+    onLockWait = undefined
     return lock
   }
 
@@ -196,8 +201,8 @@ const withTempDirectory = async <T>(
 
 const moveTo = async (from: string, to: string): Promise<string> => {
   await mkdir(dirname(to), { recursive: true })
-  // A directory without its list is not a finished artefact: an older version left it, or it was
-  // changed by hand.
+  // A directory without its manifest is not a finished artefact: an older version left it, or it
+  // was changed by hand.
   await rm(to, { recursive: true, force: true })
   await rename(from, to)
   await syncPath(dirname(to))

@@ -32,9 +32,10 @@ const canDownload = async (
 }
 
 /**
- * Sources of the binaries, the best one first. `auto` prefers the official releases, because
- * compiling takes minutes. Without Go, they are tried even if their server does not respond in
- * time. Throws go-missing, go-too-old, invalid-usage.
+ * Returns the sources of the binaries in the order to try them: `releases` (download) or `modules`
+ * (compile with Go). `auto` prefers releases, because compiling takes minutes. Without Go, releases
+ * are tried even if their server does not respond in time. Throws go-missing, go-too-old,
+ * invalid-usage.
  */
 export const chooseSources = async (
   desired: Source | 'auto',
@@ -53,6 +54,7 @@ export const chooseSources = async (
 
   if (desired === 'releases' || !canRunLocally(processor)) return ['releases']
   if (desired === 'modules') {
+    // Throws if Go is missing or too old.
     await readGoVersion()
     return ['modules']
   }

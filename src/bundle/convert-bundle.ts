@@ -1,3 +1,7 @@
+// Makes a bundle that another quorate version exported usable by this one. Binaries that still have
+// the version in bundle.yaml (the pins) are reused, and the others are fetched. A label is the name
+// of an artefact's directory in the cache.
+
 import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
 import { assembleBundle } from './assemble.js'
@@ -12,8 +16,10 @@ import { contentKey, readReadyBundle, readyKey, writeReadyBundle } from './ready
 import { ensureRootfs, rootfsLabel } from './rootfs.js'
 import { sameBinariesAs } from './same-binaries.js'
 
-/** The first recipe did not record the versions of its binaries. It had only these. */
-const firstRecipeVersions: Readonly<Record<string, readonly string[]>> = {
+/**
+ * The oldest bundle format did not record the versions of its binaries, so they are listed here.
+ */
+const oldestFormatVersions: Readonly<Record<string, readonly string[]>> = {
   'v1.36.3': [
     'kube-apiserver',
     'kube-controller-manager',
@@ -32,7 +38,7 @@ const firstRecipeVersions: Readonly<Record<string, readonly string[]>> = {
   'v0.15.2': ['metallb-controller', 'metallb-speaker'],
 }
 
-/** A ready file of an archive, with relative paths. */
+/** A bundle as an archive describes it. Its paths are relative: objects/LABEL/FILE. */
 type PreviousBundle = Pick<
   ReadyBundle,
   | 'kubernetesVersion'
@@ -57,7 +63,7 @@ export const findReusableBinaries = (
     const label = binaries[name]?.split('/')[1]
     const isSameVersion = versions
       ? versions[name] === version
-      : firstRecipeVersions[version]?.includes(name)
+      : oldestFormatVersions[version]?.includes(name)
     if (label && isSameVersion) labels.set(name, label)
   }
 
@@ -70,7 +76,7 @@ export const findReusableBinaries = (
  */
 const fetchBinaries = async (
   names: readonly string[],
-  { pins, ...work }: BundleBuildContext,
+  { pins, ...context }: BundleBuildContext,
 ): Promise<ReadonlyMap<string, string>> => {
   if (names.length === 0) return new Map()
 
@@ -80,11 +86,16 @@ const fetchBinaries = async (
   const releases = pins.releases.filter(({ programs }) =>
     programs.some((name) => names.includes(name)),
   )
-  const sources = await chooseSources('auto', { ...pins, releases }, work.emit, work.options.signal)
+  const sources = await chooseSources(
+    'auto',
+    { ...pins, releases },
+    context.emit,
+    context.options.signal,
+  )
 
   return withBinaries(
     sources,
-    { ...work, pins: { ...pins, modules, releases } },
+    { ...context, pins: { ...pins, modules, releases } },
     async ({ labels }) => labels,
   )
 }
@@ -107,7 +118,7 @@ export const convertBundle = async (
   if (await readReadyBundle(cache.root, key, ['modules', 'releases'])) return
 
   const pins = await readSelectedPins(desired, dir)
-  const work = { ...context, pins }
+  const buildContext = { ...context, pins }
   const reusableLabels = findReusableBinaries(previous, pins)
   const missing = Object.keys(getBinaryVersions(pins)).filter((name) => !reusableLabels.has(name))
   const digest = await contentKey(pins, dir)
@@ -128,7 +139,7 @@ export const convertBundle = async (
 
   let addedLabels: ReadonlyMap<string, string>
   try {
-    addedLabels = await fetchBinaries(missing, work)
+    addedLabels = await fetchBinaries(missing, buildContext)
     if (needsRootfs) await ensureRootfs(cache, pins.debian, emit, options)
   } catch (cause) {
     options.signal?.throwIfAborted()
@@ -139,7 +150,7 @@ export const convertBundle = async (
     )
   }
 
-  // The first recipe, which recorded no versions, had a different pause binary.
+  // Reuse the pause binary, except from the oldest format (no `versions`), where it was different.
   const pauseLabel = previous.versions && previous.binaries.pause?.split('/')[1]
   const labels = await withPause(
     new Map([
@@ -147,10 +158,10 @@ export const convertBundle = async (
       ...addedLabels,
       ...(pauseLabel ? [['pause', pauseLabel] as const] : []),
     ]),
-    work,
+    buildContext,
   )
 
-  const bundle = await assembleBundle(desired, { source, labels }, work, {
+  const bundle = await assembleBundle(desired, { source, labels }, buildContext, {
     forLab,
     previous: equivalentBundle,
   })

@@ -1,3 +1,6 @@
+// Downloads and unpacks Debian packages for images and lab machines. apt runs in a temporary
+// directory, so nothing is installed on this computer.
+
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -175,9 +178,9 @@ const fetchReleaseFile = (source: DebianSource, signal?: AbortSignal): Promise<C
 const withoutUpdates = ({ url }: DebianMirror): DebianMirror => ({ url, hasUpdates: false })
 
 /**
- * Finds a mirror with this suite, and its keys. Keys that are too old for it are used to download
- * the current ones. Needs no root and changes nothing on this computer. Throws
- * debian-packages-failed, debian-keys-too-old, host-package-missing.
+ * Calls `use` with the first mirror that has this suite, and a keyring that verifies it. Needs no
+ * root and changes nothing on this computer. Throws debian-packages-failed, debian-keys-too-old,
+ * host-package-missing.
  */
 export const withDebianSource = <T>(
   suite: string,
@@ -199,6 +202,8 @@ export const withDebianSource = <T>(
       }
 
       let result = await fetchReleaseFile(source, signal)
+      // If the local keyring is too old for the suite, get newer keys from an older suite that it
+      // can still verify.
       for (const olderSuite of suitesWithKeys) {
         if (result.exit === 0 || !isUnsigned(result)) break
 

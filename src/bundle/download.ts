@@ -38,7 +38,7 @@ export const download = async (options: DownloadOptions): Promise<void> => {
   const partialPath = `${options.to}.part`
   await mkdir(dirname(options.to), { recursive: true })
 
-  // An earlier run may have been killed after the download, before it used the file.
+  // Reuse a complete file: an earlier run may have been killed before it used its download.
   if (
     (await getFileSize(options.to)) > 0 &&
     (await computeDigest(options, options.to)) === options.digest
@@ -49,7 +49,7 @@ export const download = async (options: DownloadOptions): Promise<void> => {
   const isResumed = (await getFileSize(partialPath)) > 0
   let actualDigest = await fetchWithRetries(options, partialPath)
   if (actualDigest !== options.digest && isResumed) {
-    // The partial file may belong to another file of the same name.
+    // The partial file may belong to another file of the same name, so start again from zero.
     await rm(partialPath, { force: true })
     actualDigest = await fetchWithRetries(options, partialPath)
   }

@@ -1,3 +1,7 @@
+// Returns the bundle (all binaries and images for a cluster's machines) from the local cache, or
+// builds it. "Pins" are the fixed versions in bundle.yaml. An "unpinned" Kubernetes version is one
+// that quorate has no digests for. A "label" is the name of an artefact's directory in the cache.
+
 import { getVersionDetails, isPinned } from '../config/versions.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
@@ -24,11 +28,14 @@ import { ensureUnpinned } from './unpinned.js'
 export type { Bundle } from './bundle.js'
 
 export interface BundleOptions extends BundleSpec {
-  /** Directory with the binaries of an unpinned Kubernetes version. */
+  /** `--from`: the user's directory with the binaries of an unpinned Kubernetes version. */
   folder?: string | undefined
   /** If false, omits the parts that only labs need, so that root is not required. */
   forLab?: boolean
-  /** `auto` uses a finished bundle; otherwise releases if they are reachable, or else modules. */
+  /**
+   * `releases` downloads the official binaries, and `modules` compiles them with Go. `auto` accepts
+   * a cached bundle of either kind, and otherwise prefers downloading.
+   */
   source: 'modules' | 'releases' | 'auto'
   emit: Emit
   signal?: AbortSignal
@@ -44,102 +51,131 @@ const expandSource = (source: BundleOptions['source']): Source[] =>
 
 /**
  * Returns the bundle for a Kubernetes version, and builds what is missing from the cache in
- * parallel: binaries (from Go modules or official releases), the root file system and the parts
- * derived from them. Concurrent processes share the work, and a killed build resumes. If the bundle
- * is ready, this takes milliseconds. Throws go-missing to download-failed, version-not-in-bundle,
- * go-too-old.
+ * parallel: binaries, the root file system and the artefacts derived from them. Concurrent
+ * processes share the work, and a killed build resumes. For a cached bundle, this takes
+ * milliseconds. Throws version-not-in-bundle, or a build problem such as go-missing, go-too-old or
+ * download-failed.
  */
 export const ensureBundle = async (options: BundleOptions): Promise<Bundle> =>
   (await prepareBundle(options)).bundle
 
-/**
- * Like `ensureBundle`. Also returns the parts of the bundle and how many of them were created now.
- */
+/** Like `ensureBundle`, but also returns how many artefacts had to be built. */
 export const prepareBundle = async (
   options: BundleOptions,
 ): Promise<{ bundle: ReadyBundle; made: number }> => {
-  const dir = options.pinsDir ?? pinsDir
+  const pinsDirectory = options.pinsDir ?? pinsDir
   const cache = options.cache ?? openCache()
   const { kubernetesVersion, optional = [], processor, forLab = true, emit } = options
   const countingCache = withBuildCounter(cache)
+  const onLockWait = createLockWaitReporter(emit)
 
-  // Announce the wait only once: another build usually holds several parts that this one needs.
-  let isAnnounced = false
-
-  const waiting = (holder: string): void => {
-    if (!isAnnounced) {
-      emit({
-        type: 'note',
-        level: 'info',
-        text: `waiting for another build of the same binaries: ${holder}`,
-      })
-    }
-
-    isAnnounced = true
-  }
-
-  const unpinned = await ensureUnpinnedBinaries(options, dir, {
+  const unpinned = await ensureUnpinnedBinaries(options, pinsDirectory, {
     cache: countingCache,
     emit,
-    options: { waiting, ...(options.signal ? { signal: options.signal } : {}) },
+    options: { waiting: onLockWait, ...(options.signal ? { signal: options.signal } : {}) },
   })
 
   const desired = { kubernetesVersion, optional, processor, kubernetesDigest: unpinned?.digest }
-  const key = await readyKey(desired, dir)
-  const readyBundle = await readReadyBundle(cache.root, key, expandSource(options.source))
-  if (readyBundle && (!forLab || isForLabs(readyBundle))) {
-    // New clusters get the binaries of the last written bundle.
-    if (options.folder !== undefined || (unpinned && options.source === 'releases')) {
-      await writeReadyBundle(cache.root, key, readyBundle)
-    }
-    return { bundle: readyBundle, made: countingCache.made() }
+  const key = await readyKey(desired, pinsDirectory)
+  const acceptedSources = expandSource(options.source)
+  const cachedBundle = await readReadyBundle(cache.root, key, acceptedSources)
+  if (cachedBundle && (!forLab || isForLabs(cachedBundle))) {
+    // New clusters get the Kubernetes binaries of the most recently written bundle. If the user
+    // chose these binaries explicitly, rewrite this bundle to make it the default.
+    const isExplicitChoice =
+      options.folder !== undefined || (unpinned && options.source === 'releases')
+    if (isExplicitChoice) await writeReadyBundle(cache.root, key, cachedBundle)
+
+    return { bundle: cachedBundle, made: countingCache.getBuiltCount() }
   }
 
-  const pins = await readSelectedPins(desired, dir)
-  // Reusing the parts of a previous bundle needs neither Go nor a network.
-  const previous = await findPreviousBundle(desired, cache.root, dir, expandSource(options.source))
+  const pins = await readSelectedPins(desired, pinsDirectory)
+  // Prefer the binaries of a previous bundle, because reusing them needs neither Go nor a network.
+  const previous = await findPreviousBundle(desired, cache.root, pinsDirectory, acceptedSources)
 
-  // Checked first: if Go is missing, nothing is downloaded in vain.
-  const binariesOrSources = previous
-    ? getBinaries(previous)
-    : await chooseSources(readyBundle?.source ?? options.source, pins, emit, options.signal)
+  // Choose the sources before the build starts, so that nothing is downloaded if Go is missing.
+  const requestedSource = cachedBundle?.source ?? options.source
+  const binaries: BinariesPlan = previous
+    ? { isCached: true, locations: getBinaries(previous) }
+    : { isCached: false, sources: await chooseSources(requestedSource, pins, emit, options.signal) }
+
   await requireSpace(cache.root, options.neededBytes ?? coldBuildBytes)
   await cache.sweep()
 
+  const plan = { desired, binaries, unpinnedLabels: unpinned?.labels, forLab, previous }
   try {
-    const [bundle] = await runTaskGroup(options.signal, (signal) => {
-      const work = { cache: countingCache, dir, pins, emit, options: { signal, waiting } }
-
-      const assembleFrom = async (
-        { source, labels }: BinaryLocations,
-        sourceWork: BundleBuildContext,
-      ): Promise<ReadyBundle> => {
-        const allLabels = await withPause(
-          new Map([...labels, ...(unpinned?.labels ?? [])]),
-          sourceWork,
-        )
-        return assembleBundle(desired, { source, labels: allLabels }, sourceWork, {
-          forLab,
-          previous,
-        })
-      }
-
-      const assembly = Array.isArray(binariesOrSources)
-        ? withBinaries(binariesOrSources, work, assembleFrom)
-        : assembleFrom(binariesOrSources, work)
-      const needsRootfs = forLab && !previous?.rootfs
-      return [
-        assembly,
-        needsRootfs
-          ? ensureRootfs(countingCache, pins.debian, emit, work.options)
-          : Promise.resolve(),
-      ] as const
-    })
+    const [bundle] = await runTaskGroup(options.signal, (signal) =>
+      startBuildTasks(plan, {
+        cache: countingCache,
+        dir: pinsDirectory,
+        pins,
+        emit,
+        options: { signal, waiting: onLockWait },
+      }),
+    )
 
     await writeReadyBundle(cache.root, key, bundle)
-    return { bundle, made: countingCache.made() }
+    return { bundle, made: countingCache.getBuiltCount() }
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
+  }
+}
+
+/** The binaries are either in the cache already, or come from the first source that works. */
+type BinariesPlan =
+  | { isCached: true; locations: BinaryLocations }
+  | { isCached: false; sources: [Source, ...Source[]] }
+
+interface BuildPlan {
+  desired: BundleSpec
+  binaries: BinariesPlan
+  /** The cache label of each binary of an unpinned Kubernetes version. */
+  unpinnedLabels: ReadonlyMap<string, string> | undefined
+  forLab: boolean
+  /** A cached bundle whose artefacts can be reused. */
+  previous: ReadyBundle | undefined
+}
+
+/** Starts two parallel tasks: building the bundle, and creating the root file system for labs. */
+const startBuildTasks = (
+  { desired, binaries, unpinnedLabels, forLab, previous }: BuildPlan,
+  context: BundleBuildContext,
+): [bundle: Promise<ReadyBundle>, rootfs: Promise<unknown>] => {
+  const assemble = async (
+    { source, labels }: BinaryLocations,
+    attemptContext: BundleBuildContext,
+  ): Promise<ReadyBundle> => {
+    const binaryLabels = new Map([...labels, ...(unpinnedLabels ?? [])])
+    const locations = { source, labels: await withPause(binaryLabels, attemptContext) }
+    return assembleBundle(desired, locations, attemptContext, { forLab, previous })
+  }
+
+  const bundleTask = binaries.isCached
+    ? assemble(binaries.locations, context)
+    : withBinaries(binaries.sources, context, assemble)
+
+  const { cache, pins, emit, options } = context
+  const needsRootfs = forLab && !previous?.rootfs
+  const rootfsTask = needsRootfs
+    ? ensureRootfs(cache, pins.debian, emit, options)
+    : Promise.resolve()
+
+  return [bundleTask, rootfsTask]
+}
+
+/** Reports only the first wait, because another build usually locks several needed artefacts. */
+const createLockWaitReporter = (emit: Emit): ((holder: string) => void) => {
+  let isReported = false
+
+  return (holder) => {
+    if (isReported) return
+
+    emit({
+      type: 'note',
+      level: 'info',
+      text: `waiting for another build of the same binaries: ${holder}`,
+    })
+    isReported = true
   }
 }
 
@@ -149,19 +185,22 @@ export const prepareBundle = async (
  */
 const ensureUnpinnedBinaries = async (
   options: BundleOptions,
-  dir: string,
-  work: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
+  pinsDirectory: string,
+  context: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
 ): Promise<{ labels: BinaryLocations['labels']; digest: string } | undefined> => {
-  const { kubernetesVersion: version, folder } = options
-  const { unpinned } = isPinned(version)
-    ? { unpinned: undefined }
-    : await readPins(version, dir, options.processor)
-  if (!unpinned && folder !== undefined) throw problemError('version-is-pinned', { version })
+  const { kubernetesVersion: version, folder: binariesDirectory } = options
+  const pins = isPinned(version)
+    ? undefined
+    : await readPins(version, pinsDirectory, options.processor)
+  const unpinned = pins?.unpinned
+  if (!unpinned && binariesDirectory !== undefined) {
+    throw problemError('version-is-pinned', { version })
+  }
   if (!unpinned) return undefined
 
-  const { label, digest } = await ensureUnpinned(unpinned, options, work).catch(
+  const { label, digest } = await ensureUnpinned(unpinned, options, context).catch(
     (error: unknown) => {
-      throw asDiskFull(error, `the bundle in ${work.cache.root}`)
+      throw asDiskFull(error, `the bundle in ${context.cache.root}`)
     },
   )
 
@@ -169,17 +208,17 @@ const ensureUnpinnedBinaries = async (
 }
 
 /**
- * Finds a finished bundle with the same binaries. For an unpinned version, the Kubernetes binaries
+ * Finds a cached bundle with the same binaries. For an unpinned version, the Kubernetes binaries
  * may differ, because they are replaced.
  */
 const findPreviousBundle = async (
   desired: BundleSpec,
   root: string,
-  dir: string,
+  pinsDirectory: string,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
   const { kubernetesVersion, kubernetesDigest, processor } = desired
-  const digest = await contentKey(await readSelectedPins(desired, dir), dir)
+  const digest = await contentKey(await readSelectedPins(desired, pinsDirectory), pinsDirectory)
   const match = await findBundleWithSameBinaries(
     root,
     { digest, kubernetesDigest, processor },
@@ -189,7 +228,7 @@ const findPreviousBundle = async (
 
   const baseVersion = getVersionDetails(kubernetesVersion).base
   const baseSpec = { ...desired, kubernetesVersion: baseVersion, kubernetesDigest: undefined }
-  return findPreviousBundle(baseSpec, root, dir, sources)
+  return findPreviousBundle(baseSpec, root, pinsDirectory, sources)
 }
 
 const getBinaries = ({ source, binaries }: ReadyBundle): BinaryLocations => ({
@@ -198,11 +237,11 @@ const getBinaries = ({ source, binaries }: ReadyBundle): BinaryLocations => ({
 })
 
 /** A cache that counts the artefacts created in it. */
-const withBuildCounter = (cache: Cache): Cache & { made(): number } => {
+const withBuildCounter = (cache: Cache): Cache & { getBuiltCount(): number } => {
   let builtCount = 0
   return {
     ...cache,
-    made: () => builtCount,
+    getBuiltCount: () => builtCount,
     produce: (label, build, options) =>
       cache.produce(label, (dir) => build(dir).then(() => void builtCount++), options),
   }

@@ -1,3 +1,6 @@
+// `quorate bundle export`: packs the cached bundles into one tar archive for a computer without
+// network access. It contains an index and the cache's artefacts, each in objects/LABEL.
+
 import { lstat, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -63,9 +66,9 @@ const estimateArchiveSize = async (cache: Cache, labels: readonly string[]): Pro
 }
 
 /**
- * Writes every finished bundle of these pins and the root file systems and packages of labs into
- * one archive, atomically. Compares the files in the cache with their digests first. Throws
- * cache-disk-full, digest-mismatch (several as an AggregateError), bundle-incomplete.
+ * Writes every complete bundle of this quorate version and the root file systems and packages of
+ * labs into one archive, atomically. Compares the files in the cache with their digests first.
+ * Throws cache-disk-full, digest-mismatch (several as an AggregateError), bundle-incomplete.
  */
 export const exportBundle = async (
   file: string,

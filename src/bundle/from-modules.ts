@@ -1,3 +1,6 @@
+// Compiles a bundle's binaries from the Go modules that bundle.yaml pins, and stores them in the
+// cache. from-releases.ts is the alternative, which downloads them.
+
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
@@ -8,7 +11,7 @@ import { ensureHostPackages } from './host-packages.js'
 import type { ModulePin } from './pins.js'
 import { shownStep } from './progress.js'
 
-/** Label of the binaries of one module in the cache. */
+/** The name of the cache directory for a module's binaries. `go` is the Go version. */
 export const moduleLabel = async (dir: string, pin: ModulePin, go: string): Promise<string> =>
   `${pin.name}-${computeCacheKey(await readBuildInputs(join(dir, pin.module), pin, go))}`
 
@@ -80,6 +83,7 @@ export const compileModules = async (
         }
 
         const packages = list()
+        // Avoids an unhandled rejection. The loop below throws the error.
         packages.catch(fallBackTo(undefined))
         listings.set(pin, packages)
       }

@@ -1,3 +1,7 @@
+// Downloads a bundle's binaries from the official releases that bundle.yaml pins (plain files,
+// archives or container images), and stores them in the cache. from-modules.ts compiles them
+// instead.
+
 import { chmod, copyFile, link, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { discardError } from '../base/trace.js'
@@ -19,7 +23,7 @@ export interface ReleaseOptions extends ProduceOptions {
   retry?: RetryOptions
 }
 
-/** Label of the binaries of one release in the cache. */
+/** The name of the cache directory for a release's binaries. */
 export const releaseLabel = (pin: ReleasePin): string =>
   `${pin.name}-${computeCacheKey('release', pin)}`
 
@@ -117,8 +121,8 @@ export const downloadReleases = async (
 }
 
 /**
- * Downloads are outside of the unfinished artefact, which is deleted after a killed build. Images
- * share layers, so each release has its own directory.
+ * Downloads are stored outside the temporary build directory, so that they can be resumed after a
+ * killed build. The path includes the release name, because images share layers.
  */
 const downloadPath = (cache: Cache, pin: ReleasePin, digest: string): string =>
   join(cache.root, 'downloads', `${pin.name}-${digest.replace(':', '-')}`)
@@ -141,6 +145,7 @@ const fetchRelease = async (
   const baseArchive = join(outDir, 'base.tar')
   if (pin.base) missing.set(pin.base, baseArchive)
 
+  // Keep all layers of an image on which quorate builds other images.
   const keepsLayers = pin.image !== undefined && pin.baseOf !== undefined
   for (const [i, file] of files.entries()) {
     const to = downloadPath(cache, pin, file.digest)
@@ -168,8 +173,9 @@ const fetchRelease = async (
     if (missing.size === 0 && !keepsLayers) break
   }
 
-  // If the release has no base image, the images take their files from Debian.
-  if (pin.base && !missing.delete(pin.base)) {
+  // A missing base image is not an error: the images then take their files from Debian.
+  const isBaseMissing = !pin.base || missing.delete(pin.base)
+  if (!isBaseMissing) {
     await splitIntoLayers(baseArchive, outDir, options.signal)
   }
 

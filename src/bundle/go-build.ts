@@ -1,3 +1,6 @@
+// Runs the Go toolchain to compile the binaries of one module. A `pin` is the module's entry in
+// bundle.yaml, and `dir` is the directory with its go.mod.
+
 import { mkdir, readFile, rename } from 'node:fs/promises'
 import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
@@ -34,7 +37,7 @@ const buildFlags = (pin: ModulePin): string[] => [
   (pin.tags ?? []).join(','),
 ]
 
-/** Since version 1.21, Go downloads the version that a go.mod requires. */
+/** Any Go from 1.21 on is enough, because it downloads the toolchain that a go.mod requires. */
 const isOldGo = (version: string): boolean => {
   const [, minor] = /^go1\.(\d+)/.exec(version) ?? []
   return minor !== undefined && Number(minor) < 21

@@ -1,3 +1,6 @@
+// Installs the tools that quorate needs on the local computer (not on cluster machines) with
+// apt-get.
+
 import { existsSync } from 'node:fs'
 import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'

@@ -1,3 +1,5 @@
+// HTTP requests for bundle downloads, with stall detection and retries.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { discardError } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'

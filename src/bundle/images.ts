@@ -1,3 +1,6 @@
+// Builds the container image for one entry (`ImagePin`) of bundle.yaml. Apart from the binary, its
+// content comes from an official base image or from Debian packages.
+
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { BaseImage } from './base-layers.js'

@@ -1,3 +1,7 @@
+// `quorate bundle import`: loads an exported archive into the local cache. The archive contains
+// build artefacts ("objects", each in objects/LABEL) and "ready files", each of which describes one
+// complete bundle.
+
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { canRunLocally, supportedArchitectures, toGoArch } from '../base/architecture.js'
@@ -59,14 +63,14 @@ export const importBundle = async (
   const readyFiles = Object.entries(index.ready).map(
     ([name, content]) => [name, adaptBundle(parseReadyFile(content, index, path))] as const,
   )
-  const current = await Promise.all(
+  const isCurrent = await Promise.all(
     readyFiles.map(([name, bundle]) => isCurrentReadyFile(name, bundle, pinsDir)),
   )
-  const bundles = readyFiles.filter((_, i) => current[i])
+  const currentBundles = readyFiles.filter((_, i) => isCurrent[i])
   const outdatedBundles = readyFiles
     .map(([, bundle]) => bundle)
-    .filter((bundle, i) => !current[i] && isSupported(bundle.kubernetesVersion))
-  if (bundles.length + outdatedBundles.length === 0) {
+    .filter((bundle, i) => !isCurrent[i] && isSupported(bundle.kubernetesVersion))
+  if (currentBundles.length + outdatedBundles.length === 0) {
     const reason = `it holds Kubernetes ${index.kubernetesVersion}, which this version of quorate does not offer`
     throw problemError('invalid-bundle-archive', { path, reason })
   }
@@ -74,7 +78,7 @@ export const importBundle = async (
   const labObjectLabels = (await listLabOnlyLabels(pinsDir)).filter(
     (label) => forLab && label in index.objects,
   )
-  const importedBundles = [...bundles.map(([, bundle]) => bundle), ...outdatedBundles]
+  const importedBundles = [...currentBundles.map(([, bundle]) => bundle), ...outdatedBundles]
   const bundleLabels = importedBundles.flatMap((bundle) => Object.keys(bundle.objects))
   const labels = [...new Set([...bundleLabels, ...labObjectLabels])].sort()
 
@@ -120,7 +124,7 @@ export const importBundle = async (
 
     if (!forLab) for (const label of labels) await recordOwners(join(objectsDir, label))
     await syncTree(scratchDir)
-    await moveIntoCache(cache, objectsDir, labels, bundles, options)
+    await moveIntoCache(cache, objectsDir, labels, currentBundles, options)
   }
 
   try {
@@ -207,8 +211,8 @@ const moveIntoCache = async (
 ): Promise<void> => {
   for (const label of labels) await cache.adopt(label, join(objectsDir, label), options)
   for (const [name, bundle] of bundles) {
-    // An object that existed before has the same inputs, but may have other timestamps and so
-    // another digest.
+    // Read the digests again: an object that was already cached is kept, and may have other
+    // timestamps and so another digest.
     const objects = await readObjectDigests(cache.root, Object.keys(bundle.objects))
     await writeReadyFile(cache.root, name, { ...bundle, objects })
   }

@@ -1,3 +1,6 @@
+// Provides the Debian packages that the load balancers of a lab install, as an offline apt
+// repository.
+
 import { join } from 'node:path'
 import { runProcess } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
@@ -11,10 +14,11 @@ import { asDiskFull } from './space.js'
 
 const archiveName = 'packages.tar'
 
+/** A name can list alternatives, separated by `|`. Labs use the last one. */
 const getDebianNames = ({ names }: Packages): string[] =>
   names.map((name) => name.slice(name.lastIndexOf('|') + 1))
 
-/** Label in the cache. */
+/** The name of the repository's directory in the cache. */
 export const labPackagesLabel = (suite: string, packages: Packages): string =>
   `packages-${computeCacheKey(suite, getDebianNames(packages), process.arch)}`
 

@@ -1,3 +1,6 @@
+// Selects the root file system for the Debian release of a lab's machines. A label is the name of
+// an artefact's directory in the bundle cache.
+
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { defaults } from '../config/defaults.js'
@@ -30,7 +33,10 @@ export const listLabOnlyLabels = async (dir: string = pinsDir): Promise<string[]
   ),
 ]
 
-/** Earlier versions of quorate left the load balancers enabled if the computer had no systemctl. */
+/**
+ * Detects a root file system that must not be reused because haproxy starts at boot. Earlier
+ * quorate versions left it enabled if the computer had no systemctl.
+ */
 const startsBalancers = async (rootfs: string): Promise<boolean> =>
   (await readdir(join(rootfs, 'etc/systemd/system/multi-user.target.wants'))).includes(
     'haproxy.service',

@@ -1,3 +1,6 @@
+// Builds a bundle's "layer": the tree of binaries that is copied to hosts, or mounted over the root
+// file system of lab machines. `Pins` is the content of bundle.yaml.
+
 import { chmod, copyFile, link, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { discardError } from '../base/trace.js'

@@ -1,3 +1,6 @@
+// Finds the files and shared libraries that a container image must copy from an unpacked Debian
+// tree.
+
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { runProcess } from '../machine/process.js'

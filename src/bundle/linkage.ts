@@ -1,3 +1,5 @@
+// A minimal ELF reader: finds a binary's architecture and the shared libraries that it needs.
+
 import { type FileHandle, open } from 'node:fs/promises'
 
 /** What a binary needs from the system that runs it. */

@@ -1,3 +1,6 @@
+// `quorate bundle list`: compares the entries of bundle.yaml (the pins) with the local cache. A
+// label is the name of an artefact's directory in the cache.
+
 import { canRunLocally, getDefaultArch } from '../base/architecture.js'
 import { type BinaryLocations, locateBinaries } from './binaries.js'
 import type { ReadyBundle, Source } from './bundle.js'
@@ -18,7 +21,11 @@ import { isFromDirectory } from './unpinned.js'
 export interface BundlePart {
   name: string
   version: string
+  /** `program` is a binary, and `tree` a directory tree such as the root file system. */
   kind: 'program' | 'image' | 'tree'
+  /**
+   * `folder` = copied from the user's directory. `quorate` = assembled locally from other parts.
+   */
   source: Source | 'folder' | 'debian' | 'quorate'
   present: boolean
   sizeBytes?: number
@@ -40,6 +47,7 @@ const createManifestReader = (cache: Cache) => {
 const treeSize = (entries: readonly ManifestEntry[]): number =>
   entries.reduce((sum, file) => sum + file.size, 0)
 
+/** Extracts LABEL from CACHE/objects/LABEL/FILE. */
 const getLabel = (cache: Cache, path: string): string =>
   path.slice(cache.root.length + 1).split('/')[1] ?? ''
 
@@ -58,15 +66,15 @@ export const listBundle = async (
   dir: string = pinsDir,
   architecture = getDefaultArch(),
 ): Promise<BundlePart[]> => {
-  const ready = (await listReadyBundles(cache.root, dir)).filter(
+  const cachedBundles = (await listReadyBundles(cache.root, dir)).filter(
     ({ desired }) =>
       desired.kubernetesVersion === kubernetesVersion &&
       getBundleArchitecture(desired) === architecture,
   )
-  const bundle = ready.at(-1)?.bundle
+  const bundle = cachedBundles.at(-1)?.bundle
   const pins = selectPins(
     await readPins(kubernetesVersion, dir, architecture),
-    ready.at(-1)?.desired ?? {},
+    cachedBundles.at(-1)?.desired ?? {},
   )
 
   const locations = bundle

@@ -19,7 +19,8 @@ export const ensureLocalKubectl = async (
   const cache = openCache()
   const url = `https://dl.k8s.io/${version}/bin/${process.platform}/${getLocalArch()}/kubectl`
 
-  // A release's label depends on its digest, which only the server knows. So cache it by URL too.
+  // Releases are cached by digest, which only the server knows. Cache kubectl by URL too, so that
+  // later calls need no network.
   const downloadKubectl = async (outDir: string): Promise<void> => {
     const pin = {
       name: 'kubectl',

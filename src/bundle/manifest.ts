@@ -1,3 +1,6 @@
+// Writes and verifies the manifest.json of a cached build artefact, which lists every file with its
+// mode, owner and digest.
+
 import type { Stats } from 'node:fs'
 import { lstat, readdir, readFile, readlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,3 +1,5 @@
+// Builds container image archives directly from files, without Docker or another image builder.
+
 import { createHash } from 'node:crypto'
 import { open, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
@@ -67,6 +69,7 @@ const writeLayer = async (files: readonly ImageFile[], write: WriteChunk): Promi
  * same files produce the same bytes. Returns the digest of the manifest.
  */
 export const writeImage = async (outPath: string, spec: ImageSpec): Promise<string> => {
+  // Generate the layer once only to measure it: its digest and size precede it in the archive.
   const layerStats = { size: 0, hash: createHash('sha256') }
   await writeLayer(spec.files, async (chunk) => {
     layerStats.size += chunk.length

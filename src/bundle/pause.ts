@@ -45,7 +45,10 @@ export const compilePause = async (
   )
 }
 
-/** Adds the pause binary if it is missing, as it is when the binaries were compiled. */
+/**
+ * Compiles the pause binary unless `labels` (the cache directory of each binary) has one from a
+ * release. Returns the labels including pause.
+ */
 export const withPause = async (
   labels: BinaryLocations['labels'],
   { cache, emit, options }: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,

@@ -1,3 +1,7 @@
+// Reads bundle/bundle.yaml, which fixes ("pins") the version of every binary and image that quorate
+// installs. Binaries are listed as Go modules to compile, and as official releases to download. An
+// "unpinned" Kubernetes version is supported, but quorate has no digests for it.
+
 import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -17,11 +21,14 @@ import type { BundleSpec } from './bundle-spec.js'
 
 /** Content of bundle/bundle.yaml for one Kubernetes version and one architecture. */
 export interface Pins {
+  /** The CPU architecture: amd64, arm64. */
   processor: string
   modules: ModulePin[]
   releases: ReleasePin[]
+  /** The names of the binaries to install on machines, by target directory. */
   install: Record<string, string[]>
   images: ImagePin[]
+  /** The root file system of lab machines. `disable` and `mask` list systemd units. */
   debian: { suite: string; packages: string[]; disable: string[]; mask: string[] }
   /**
    * The binaries of an unpinned Kubernetes version. `modules` and `releases` do not
@@ -30,6 +37,7 @@ export interface Pins {
   unpinned?: { version: string; release: ReleasePin }
 }
 
+/** A Go module, and the binaries (`programs`) that are compiled from it. */
 export interface ModulePin {
   name: string
   /** Directory with go.mod and go.sum below bundle/. */
@@ -40,12 +48,14 @@ export interface ModulePin {
   /** Name of an optional part in bundle-spec.ts. Built only for a cluster that uses it. */
   only?: string
   programs: BinaryPin[]
-  /** Absent = `getDefaultArch`. */
+  /** The target architecture. Default: `getDefaultArch`. */
   processor?: string
 }
 
 export interface BinaryPin {
+  /** The Go import path of the main package. */
   tool: string
+  /** The name of the binary. */
   as: string
   /** Name of the file that `go build` writes, if it differs. */
   output?: string
@@ -93,6 +103,7 @@ export interface ReleasePin {
   image?: string
   /** Digest of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
   digest?: string
+  /** The path of each binary inside the archive or image. `{program}` stands for its name. */
   unpack?: string
   /**
    * Images with these binaries take their other files from the layers of this release, instead of
@@ -101,7 +112,7 @@ export interface ReleasePin {
   baseOf?: string[]
   /** For an archive: the path of the base image inside it. */
   base?: string
-  /** For an image with several platforms. */
+  /** The architecture to select from a multi-platform image. */
   processor?: string
   only?: string
   programs: string[]
@@ -109,9 +120,11 @@ export interface ReleasePin {
 
 export interface ImagePin {
   reference: string
+  /** The name of the image's main binary. */
   program: string
   /** Path of the binary inside the image. */
   path: string
+  /** Further binaries, which go into the same directory. */
   also?: string[]
   /** Files of the Debian root file system that the image needs. Binaries bring their libraries. */
   debian?: string[]
@@ -124,7 +137,7 @@ export interface ImagePin {
   only?: string
 }
 
-/** Directory of the pins. */
+/** The directory with bundle.yaml, releases.sum and the Go modules. */
 export const pinsDir = packageFile('bundle/')
 
 /** Digests by address, from lines of `ADDRESS DIGEST`. */
@@ -180,6 +193,8 @@ export const readPins = async (
   const releases = pins.releases.map((pin) => withDigest({ ...pin, processor }, digests))
   if (isPinned(kubernetesVersion)) return { ...pins, releases }
 
+  // An unpinned version takes only Kubernetes from its own release. The Go modules are those of the
+  // pinned version on which it is based.
   const release = releases.find(({ name }) => name === 'kubernetes')
   if (!release) throw new Error('bundle.yaml has no release of Kubernetes')
 

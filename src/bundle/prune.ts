@@ -1,3 +1,5 @@
+// Frees disk space in the bundle cache. A label is the name of an artefact's directory there.
+
 import { existsSync } from 'node:fs'
 import { lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -49,9 +51,9 @@ const countFreedBytes = async (directories: readonly string[]): Promise<number> 
 }
 
 /**
- * Deletes the artefacts that neither a finished bundle of these pins nor a lab uses: those of
- * earlier releases of quorate. Running machines use them as lower layers of their root, which must
- * not change, so every mount of this computer is checked as well.
+ * Deletes the artefacts that neither a bundle of this quorate version nor a lab uses. Artefacts
+ * that appear in the mount table also stay, because running lab machines use them as overlay
+ * layers, which must not change.
  */
 export const pruneCache = async (
   cache: Cache,

@@ -1,3 +1,7 @@
+// Records and finds completely built ("ready") bundles in the cache. A build ends by writing
+// ready-KEY-SOURCE.json, with the paths of the bundle's artefacts. KEY is a hash of the build
+// inputs, mainly the pinned versions in bundle.yaml (the "pins").
+
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -74,7 +78,7 @@ export const readyKey = async (desired: BundleSpec, dir: string = pinsDir): Prom
   )
 }
 
-/** Name of a ready file, which describes a finished bundle in the cache root. */
+/** Name of a ready file, which describes a ready bundle in the cache root. */
 export const readyFileName = (key: string, source: Source): string => `ready-${key}-${source}.json`
 
 /** Applies `transform` to every path of a bundle. */
@@ -101,7 +105,7 @@ export const listBundlePaths = (bundle: ReadyBundle): string[] => [
 ]
 
 /**
- * The finished bundle for a key, if it is complete. A warm start only reads one small file and
+ * The ready bundle for a key, if it is complete. A warm start only reads one small file and
  * checks that each path exists.
  */
 export const readReadyBundle = async (
@@ -127,7 +131,7 @@ export const readReadyBundle = async (
   return undefined
 }
 
-/** The finished bundles of all quorate versions, newest first. */
+/** The ready bundles of all quorate versions, newest first. */
 const listStoredBundles = async (root: string): Promise<{ key: string; bundle: ReadyBundle }[]> => {
   const names = existsSync(root) ? await readdir(root) : []
   const reads = names.sort().map(async (name) => {
@@ -148,7 +152,7 @@ const listBundlesByArchitecture = async (
     .filter((bundle) => getBundleArchitecture(bundle) === getBundleArchitecture({ processor }))
 
 /**
- * The finished bundles with the desired Kubernetes binaries, whatever their other parts, newest
+ * The ready bundles with the desired Kubernetes binaries, whatever their other parts, newest
  * first.
  */
 export const listBundlesWithKubernetes = async (
@@ -162,7 +166,7 @@ export const listBundlesWithKubernetes = async (
   )
 
 /**
- * A finished bundle of another version of quorate, with the same binaries as the bundle with this
+ * A ready bundle of another version of quorate, with the same binaries as the bundle with this
  * digest.
  */
 export const findBundleWithSameBinaries = async (
@@ -223,7 +227,7 @@ export const isCurrentReadyFile = async (
   name === readyFileName(await readyKey(toBundleSpec(bundle), dir), bundle.source)
 
 /**
- * Every finished bundle of these pins, by Kubernetes version, then by the number of optional
+ * Every ready bundle of these pins, by Kubernetes version, then by the number of optional
  * parts, then the oldest first.
  */
 export const listReadyBundles = async (
@@ -260,7 +264,7 @@ export const findBundle = async (desired: BundleSpec): Promise<ReadyBundle | und
 }
 
 /**
- * The digest and binary versions of a cluster's bundle. Without a finished bundle, they are derived
+ * The digest and binary versions of a cluster's bundle. Without a ready bundle, they are derived
  * from the pins, which is slower.
  */
 export const getBundleContent = async (

@@ -1,3 +1,6 @@
+// A minimal OCI registry client, which lists the layers of an official image so that its binaries
+// can be extracted for a bundle.
+
 import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { problemError } from '../model/problem.js'

@@ -1,3 +1,6 @@
+// Sends one HTTP request for a download, with redirects and proxy support. It replaces `fetch`,
+// which ignores HTTPS_PROXY in Node 20.
+
 import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
@@ -20,10 +23,7 @@ interface RequestOptions {
   signal: AbortSignal
 }
 
-/**
- * The proxy for a download; `fetch` uses none in Node 20. As in Go, this computer itself is never
- * reached through a proxy.
- */
+/** Returns the proxy for a download. As in Go, loopback addresses never use one. */
 export const findDownloadProxy = (
   url: URL,
   env: NodeJS.ProcessEnv = process.env,

@@ -1,3 +1,6 @@
+// Builds the Debian root file system of lab machines with mmdebstrap, from the `debian` section of
+// bundle.yaml. In mmdebstrap's hooks, "$1" is the new root directory.
+
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProcess, shellQuote } from '../machine/process.js'
@@ -35,8 +38,8 @@ const dpkgSetupHook = [
 const renderSetupHook = (debian: Pins['debian']): string =>
   [
     'set -e',
-    // Packages enable their services at boot. quorate starts them when their configuration exists.
-    // This computer may have no systemctl.
+    // Packages enable their services, but quorate must configure them first, so disable them. Use
+    // chroot, because this computer may have no systemctl.
     `chroot "$1" systemctl --quiet disable ${debian.disable.join(' ')}`,
     `chroot "$1" systemctl --quiet mask ${debian.mask.join(' ')}`,
     'chroot "$1" systemctl --quiet set-default multi-user.target',
@@ -45,7 +48,7 @@ const renderSetupHook = (debian: Pins['debian']): string =>
     'mkdir -p "$1"/var/lib/quorate "$1"/opt/cni/bin "$1"/usr/local/share/quorate',
   ].join('; ')
 
-/** Label of the root file system in the cache. */
+/** The name of the root file system's directory in the cache. */
 export const rootfsLabel = (debian: Pins['debian']): string =>
   `rootfs-${computeCacheKey(debian, dpkgSetupHook, renderSetupHook(debian), process.arch)}`
 
@@ -76,7 +79,8 @@ const buildRootfs = async (
   reportProgress: ReportAmount,
   signal?: AbortSignal,
 ): Promise<void> => {
-  const [settingsPath, sourcesPath] = [join(dir, 'apt.conf'), join(dir, 'sources.list')]
+  const settingsPath = join(dir, 'apt.conf')
+  const sourcesPath = join(dir, 'sources.list')
   await writeFile(settingsPath, source.settings, { mode: 0o600 })
   await writeFile(sourcesPath, renderSourcesList(source.mirror, debian.suite), { mode: 0o600 })
 
@@ -147,7 +151,7 @@ export const ensureRootfs = async (
   return join(dir, 'root')
 }
 
-/** mmdebstrap prints each stage on standard error when it starts. */
+/** Returns the index in `stages` that a line of mmdebstrap's output announces, or -1. */
 const parseStage = (line: string): number =>
   [
     /update/,

@@ -1,3 +1,5 @@
+// A streaming tar reader. The numeric offsets and lengths are those of the ustar header fields.
+
 /** One entry of an archive. Read `body` before you request the next entry, which skips the rest. */
 export interface TarEntry {
   path: string
@@ -105,6 +107,7 @@ export async function* readTar(source: AsyncIterable<Buffer | string>): AsyncGen
     const size = extended.size === undefined ? readNumber(header, 124, 12) : Number(extended.size)
     const padding = (blockBytes - (size % blockBytes)) % blockBytes
 
+    // Metadata entries: POSIX extended headers (x, g), and GNU long names and link targets (L, K).
     if (type === 'x' || type === 'g' || type === 'L' || type === 'K') {
       if (size > 1 << 20) throw new Error('a damaged extended header')
 

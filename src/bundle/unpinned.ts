@@ -1,3 +1,7 @@
+// Gets the binaries of an "unpinned" Kubernetes version, one that quorate has no digests for. They
+// come from the user's directory or the official release, and are validated and cached. A label is
+// the name of their directory in the cache.
+
 import { existsSync } from 'node:fs'
 import { chmod, copyFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -26,6 +30,7 @@ export interface UnpinnedRequest {
   source: Source | 'auto'
   /** Directory with the binaries. Default: the cache, or else the official release. */
   folder?: string | undefined
+  /** The digest that the binaries must have. See `computeBinariesDigest`. */
   kubernetesDigest?: string | undefined
 }
 
@@ -58,7 +63,7 @@ const computeBinariesDigest = async (
 const requireUsable = async (
   { version, release }: UnpinnedRelease,
   dir: string,
-  origin: string,
+  sourceLocation: string,
   signal?: AbortSignal,
 ): Promise<void> => {
   for (const binary of release.programs) {
@@ -66,7 +71,7 @@ const requireUsable = async (
     if (reason) {
       throw problemError('kubernetes-programs-unusable', {
         version,
-        from: origin,
+        from: sourceLocation,
         reason: `${binary} ${reason}`,
       })
     }
@@ -78,16 +83,20 @@ const requireUsable = async (
  */
 const copyFromDirectory = async (
   unpinned: UnpinnedRelease,
-  origin: string,
+  sourceDirectory: string,
   { cache, emit, options }: BuildContext,
 ): Promise<string> => {
   const { version, release } = unpinned
   const unusableError = (reason: string, cause?: unknown): Error =>
-    problemError('kubernetes-programs-unusable', { version, from: origin, reason }, { cause })
+    problemError(
+      'kubernetes-programs-unusable',
+      { version, from: sourceDirectory, reason },
+      { cause },
+    )
 
-  if (!existsSync(origin)) throw unusableError('there is no such directory')
+  if (!existsSync(sourceDirectory)) throw unusableError('there is no such directory')
 
-  const missing = release.programs.filter((name) => !existsSync(join(origin, name)))
+  const missing = release.programs.filter((name) => !existsSync(join(sourceDirectory, name)))
   if (missing.length > 0) throw unusableError(`it has no ${missing.join(', ')}`)
 
   return shownStep(
@@ -95,9 +104,9 @@ const copyFromDirectory = async (
     'bundle/kubernetes',
     'Kubernetes binaries from a directory',
     async (reportProgress) => {
-      reportProgress(0, release.programs.length, 'parts', origin)
+      reportProgress(0, release.programs.length, 'parts', sourceDirectory)
       const digest = await computeBinariesDigest(release.programs, (name) =>
-        computeFileDigest(join(origin, name), options.signal),
+        computeFileDigest(join(sourceDirectory, name), options.signal),
       ).catch((error: unknown) => {
         options.signal?.throwIfAborted()
         throw unusableError(describeError(error), error)
@@ -107,11 +116,11 @@ const copyFromDirectory = async (
 
       const copy = async (outDir: string): Promise<void> => {
         for (const name of release.programs) {
-          await copyFile(join(origin, name), join(outDir, name))
+          await copyFile(join(sourceDirectory, name), join(outDir, name))
           await chmod(join(outDir, name), 0o755)
         }
 
-        await requireUsable(unpinned, outDir, origin, options.signal)
+        await requireUsable(unpinned, outDir, sourceDirectory, options.signal)
       }
 
       await cache.produce(label, copy, options)
@@ -148,7 +157,7 @@ const download = async (
 const copyOrDownload = async (
   unpinned: UnpinnedRelease,
   request: UnpinnedRequest,
-  work: BuildContext,
+  context: BuildContext,
 ): Promise<CachedBinaries> => {
   const { version, release } = unpinned
   const { source, folder: directory, kubernetesDigest: expected } = request
@@ -159,12 +168,13 @@ const copyOrDownload = async (
     })
   }
 
-  const origin = directory === undefined ? toMirrorUrl(release.url ?? '') : resolve(directory)
+  const sourceLocation =
+    directory === undefined ? toMirrorUrl(release.url ?? '') : resolve(directory)
   const label = await (directory === undefined
-    ? download(unpinned, work)
-    : copyFromDirectory(unpinned, origin, work))
+    ? download(unpinned, context)
+    : copyFromDirectory(unpinned, sourceLocation, context))
 
-  const entries = await readManifest(work.cache.getPath(label))
+  const entries = await readManifest(context.cache.getPath(label))
   const digest = await computeBinariesDigest(
     release.programs,
     (name) => entries.find(({ path }) => path === name)?.is ?? '',
@@ -172,14 +182,19 @@ const copyOrDownload = async (
   if (expected !== undefined && digest !== expected) {
     throw problemError('kubernetes-programs-differ', {
       version,
-      from: origin,
+      from: sourceLocation,
       expected,
       found: digest,
     })
   }
 
   if (directory === undefined) {
-    await requireUsable(unpinned, work.cache.getPath(label), origin, work.options.signal)
+    await requireUsable(
+      unpinned,
+      context.cache.getPath(label),
+      sourceLocation,
+      context.options.signal,
+    )
   }
 
   return { label, digest }
@@ -193,13 +208,13 @@ const copyOrDownload = async (
 export const ensureUnpinned = async (
   unpinned: UnpinnedRelease,
   request: UnpinnedRequest,
-  work: BuildContext,
+  context: BuildContext,
 ): Promise<CachedBinaries> => {
   const { version } = unpinned
   const { source, folder: directory, kubernetesDigest: expected } = request
   const bundles =
     directory === undefined
-      ? await listBundlesWithKubernetes(work.cache.root, {
+      ? await listBundlesWithKubernetes(context.cache.root, {
           kubernetesVersion: version,
           processor: unpinned.release.processor,
         })
@@ -212,18 +227,21 @@ export const ensureUnpinned = async (
     }),
   )
 
+  // Without a required digest, the newest cached binaries will do, except that `--source releases`
+  // excludes those copied from a directory.
   const match = candidates.find(({ label, digest }) =>
     expected ? digest === expected : source !== 'releases' || !isFromDirectory(label),
   )
   if (match) return match
 
-  return copyOrDownload(unpinned, request, work).catch((cause: unknown) => {
+  return copyOrDownload(unpinned, request, context).catch((cause: unknown) => {
+    // If the download is unavailable but other binaries are cached, report the digest mismatch.
     const [newest] = candidates
     if (!expected || !newest || !isProblem(cause, 'kubernetes-programs-unavailable')) throw cause
 
     throw problemError(
       'kubernetes-programs-differ',
-      { version, from: work.cache.root, expected, found: newest.digest },
+      { version, from: context.cache.root, expected, found: newest.digest },
       { cause },
     )
   })

@@ -1,3 +1,6 @@
+// Checks the integrity of a bundle's artefacts ("objects"). Each is a directory with a
+// manifest.json that lists the digests of its files.
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../base/sha256.js'

@@ -1,3 +1,6 @@
+// Opens and pools the TCP and TLS connections of quorate's HTTP clients. Sockets come from a `Dial`
+// function, so they can lead into a lab's network or through SSH.
+
 import { Agent } from 'node:http'
 import type { Duplex } from 'node:stream'
 import {
@@ -159,7 +162,7 @@ export class EndpointAgent extends Agent {
         cleanUp()
         const peer = socket.getPeerCertificate()
 
-        // A resumed session has no certificate. The first one is still valid.
+        // A resumed session has no certificate, so keep the one from the first handshake.
         if (peer && Object.keys(peer).length > 0) this.peer = peer
         call.phase = 'write'
         resolve(socket)

@@ -1,3 +1,5 @@
+// Converts etcd's error responses, and decides whether a failed write may still have been applied.
+
 import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
 import type { Outcome } from './transport.js'

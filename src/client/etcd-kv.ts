@@ -1,3 +1,5 @@
+// Encodes and decodes key-value requests for etcd's JSON gateway. `Raw` types are its wire format.
+
 import { decodeBytes, encodeBytes, getPrefixRangeEnd, parseInt64 } from './etcd-value.js'
 
 export interface KeyValue {

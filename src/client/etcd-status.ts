@@ -51,8 +51,8 @@ export const parseEtcdMember = (raw: RawMember): EtcdMemberFacts => ({
 })
 
 /**
- * The status lists alarms among its errors, as `memberID:123 alarm:NOSPACE`. The Alarm call would
- * write to the raft log.
+ * Extracts the alarms from the status errors, such as `memberID:123 alarm:NOSPACE`. This avoids
+ * etcd's Alarm call, which would write to the raft log.
  */
 const parseAlarms = (errors: readonly string[]): EtcdAlarm[] =>
   errors.flatMap((text) => {

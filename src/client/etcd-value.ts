@@ -1,7 +1,5 @@
-/**
- * Numbers and bytes in etcd's JSON gateway: 64-bit integers are decimal strings, bytes are base64,
- * and zero values are omitted.
- */
+// Converts numbers and bytes for etcd's JSON gateway: 64-bit integers are decimal strings, bytes
+// are base64, and zero values are omitted.
 
 /** An id in the format of etcdctl: hex without leading zeros. */
 export const toHexId = (id: string | undefined): string => BigInt(id ?? '0').toString(16)

@@ -41,7 +41,7 @@ export interface EtcdTarget {
   deadlineMs?: number
 }
 
-/** Calls that need a quorum: etcd itself gives up after 5 s + 2 election timeouts. */
+/** For calls that need a quorum. Leaves time for etcd's own timeout: 5 s + 2 election timeouts. */
 const quorumDeadlineMs = 8000
 
 /**

@@ -1,3 +1,5 @@
+// A minimal gRPC client on Node's HTTP/2, used to stream etcd snapshots.
+
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import type { Socket } from 'node:net'
 import { describeError } from '../base/describe-error.js'

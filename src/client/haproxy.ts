@@ -1,3 +1,5 @@
+// Reads and parses haproxy's `show stat` output, which has the health of each backend server.
+
 import type { Machine } from '../machine/machine.js'
 import type { BackendFacts } from '../model/observed.js'
 
@@ -55,6 +57,7 @@ export const parseStat = (csv: string): Record<string, string>[] => {
 }
 
 const isServerRow = (row: Record<string, string>): boolean => {
+  // In the `type` column, 2 means a server.
   if (row.type !== undefined) return row.type === '2'
   return row.svname !== 'FRONTEND' && row.svname !== 'BACKEND'
 }

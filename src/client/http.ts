@@ -1,3 +1,7 @@
+// The HTTP client under the Kubernetes, etcd and S3 clients. It tracks the phase of each call
+// (dial, TLS, write, first byte, body), so that an error shows whether the server may have
+// processed it.
+
 import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
 import { describeError } from '../base/describe-error.js'
@@ -62,7 +66,7 @@ const encodeBody = (body: unknown): string | Uint8Array | undefined =>
 
 /**
  * HTTP/1.1 client for one endpoint, with reused connections. Every call has a deadline, in
- * milliseconds. Throws TransportError (connection-failed to response-incomplete, by phase), or the
+ * milliseconds. Throws TransportError with the phase that failed, or the
  * reason of the caller's signal.
  */
 export class HttpClient {
@@ -93,8 +97,8 @@ export class HttpClient {
     } catch (error) {
       if (!(error instanceof TransportError) || error.timedOut) throw error
 
-      // If the virtual IP has moved, all other connections are broken too, and each shows that only
-      // when it is used.
+      // Drop the idle connections too. If the virtual IP has moved, they are all broken, and each
+      // would fail one more request.
       this.#agent.closeIdle()
       // A server may close an idle connection just when a request starts. Nothing was processed, so
       // the request is sent once more.

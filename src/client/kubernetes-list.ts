@@ -22,7 +22,7 @@ export interface ListOptions extends CallOptions {
 
 /** The page size of kubectl and of the informers. */
 const pageSize = 500
-/** The version of a list expires when etcd is compacted, every five minutes by default. */
+/** A list restarts if an etcd compaction (every five minutes by default) expires its version. */
 const maxAttempts = 3
 
 const metadataMediaType =

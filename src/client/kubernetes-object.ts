@@ -62,10 +62,7 @@ interface Resource {
   namespaced: boolean
 }
 
-/**
- * Kinds that quorate creates. A lookup on the server would cost one request each. Other kinds are
- * discovered.
- */
+/** The kinds that quorate creates, listed here to save an API discovery request for each. */
 const knownResources: Readonly<Record<string, Resource>> = Object.fromEntries(
   (
     [

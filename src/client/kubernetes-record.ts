@@ -1,3 +1,6 @@
+// Stores the Kubernetes objects that a step last applied, like kubectl's
+// last-applied-configuration. Comparing this record with the live objects reveals manual edits.
+
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from './http.js'
@@ -5,7 +8,7 @@ import type { KubernetesClient } from './kubernetes.js'
 import { getObjectKey, type KubernetesObject } from './kubernetes-object.js'
 
 /**
- * The Secret with the objects that one step last declared. It is a Secret because the flags of a
+ * The Secret with the objects that one step last applied. It is a Secret because the flags of a
  * component can contain a password.
  */
 export interface RecordLocation {
@@ -26,8 +29,8 @@ export const buildRecordSecret = (
 })
 
 /**
- * The last declared objects by `getObjectKey`. Empty if the record is missing or damaged; the next
- * declaration writes it again.
+ * The last applied objects by `getObjectKey`. Empty if the record is missing or damaged; the next
+ * apply writes it again.
  */
 export const readRecord = async (
   client: Pick<KubernetesClient, 'find'>,

@@ -40,7 +40,7 @@ export const fieldManager = 'quorate'
 /**
  * Client of one API server, with a deadline on every call. Throws ApiError if the server rejects a
  * request (api-request-refused, with status and reason), or TransportError if there is no complete
- * response (connection-failed to response-incomplete, with phase).
+ * response (with the phase that failed).
  */
 export class KubernetesClient {
   readonly #http: HttpClient

@@ -1,3 +1,5 @@
+// Support for outbound HTTP proxies: HTTPS_PROXY, HTTP_PROXY, NO_PROXY and CONNECT tunnels.
+
 import { request } from 'node:http'
 import { BlockList, isIP } from 'node:net'
 import type { Duplex } from 'node:stream'

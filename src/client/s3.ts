@@ -71,7 +71,7 @@ const isRetryable = (error: unknown): boolean => {
   }
 
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException
-  // Other errors in this phase are about certificates.
+  // Other TLS errors are about certificates, so a retry would not help.
   return error.phase !== 'tls' || error.timedOut || code === 'ECONNRESET'
 }
 
@@ -177,9 +177,9 @@ export class S3Client {
   async uploads(prefix: string): Promise<S3Upload[]> {
     const body = await this.#requestText({ method: 'GET', query: { prefix, uploads: '' } })
     return findElements(body, 'Upload').map((item) => {
-      const [key = '', uploadId = '', at = ''] = ['Key', 'UploadId', 'Initiated'].map(
-        (name) => findElements(item, name)[0],
-      )
+      const [key = ''] = findElements(item, 'Key')
+      const [uploadId = ''] = findElements(item, 'UploadId')
+      const [at = ''] = findElements(item, 'Initiated')
       return { key, uploadId, at }
     })
   }

@@ -1,3 +1,6 @@
+// A cluster's local store of "loaded" images: those that the user added with `quorate image load`,
+// and that quorate copies to every node.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -32,7 +35,10 @@ export interface LoadedImage {
 
 export interface LoadedImageList {
   images: LoadedImage[]
-  /** Names of removed images. A machine that was unreachable at the time still has them. */
+  /**
+   * Names of removed images, kept so that they can later be deleted from nodes that were
+   * unreachable.
+   */
   removed: string[]
 }
 

@@ -1,3 +1,5 @@
+// Finds registry credentials where `docker login` and `podman login` store them.
+
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -124,6 +126,7 @@ export const findRegistryLogin = async (
     const key = helperKey ?? findMostSpecificKey(auths)
     if (key === undefined) continue
 
+    // Precedence: the registry's own credential helper, a stored login, then the default helper.
     const storedLogin = auths[key]?.auth ? auths[key] : undefined
     const helper = helperKey === undefined ? !storedLogin && credsStore : credHelpers[key]
     const login = helper ? await queryHelper(helper, key, [...prefix, ...file.prefix]) : storedLogin

@@ -1,3 +1,5 @@
+// Parses OCI and Docker image manifests, and resolves a multi-platform index to one platform.
+
 import { getDefaultArch } from '../base/architecture.js'
 import { sha256 } from '../base/sha256.js'
 import { isDigest } from './reference.js'

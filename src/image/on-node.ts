@@ -1,3 +1,6 @@
+// Synchronises a node's containerd with the cluster's "loaded" images, those that the user added
+// with `quorate image load`.
+
 import { toGoArch } from '../base/architecture.js'
 import { requireSpace } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -56,13 +59,16 @@ const requireImageSpace = async (
   })
 }
 
-/** The script also works before containerd's first start. */
+/**
+ * Renders the script that lists, imports or removes loaded images. It also works before
+ * containerd's first start.
+ */
 export const renderLoadedImagesScript = (
   { programs }: Pick<NodeAccess, 'programs'>,
-  work: { archive?: string; loaded?: string; remove?: string; platform?: string },
+  action: { archive?: string; loaded?: string; remove?: string; platform?: string },
 ): string => {
   const noBundle = { archives: '', tags: '', pinned: '', owner: 'quorate-loaded', programs }
-  const parameters = { platform: defaultPlatform(), archive: '', loaded: '', remove: '', ...work }
+  const parameters = { platform: defaultPlatform(), archive: '', loaded: '', remove: '', ...action }
   return guestScript(
     'install/loaded-images.sh',
     { ...noBundle, ...parameters },
@@ -96,11 +102,13 @@ const diffImages = (
     ]),
   )
 
-  // A later release may use the name for an image of the cluster itself.
+  // Never replace or delete quorate's own images. A later release may add one with the same name as
+  // a loaded image.
   const isBundleImage = (name: string): boolean =>
     /quorate[^,=]*=bundle/.test(nodeImages.get(name)?.labels ?? '')
 
-  // A pull replaces the labels. That does no harm in a lab, whose kubelets delete no images.
+  // A pull replaces the containerd labels, so an unlabelled image is imported again. Labs skip
+  // that, because their kubelets delete no images.
   const isLabelled = (name: string): boolean =>
     (nodeImages.get(name)?.labels ?? '').includes('quorate-loaded=')
 

@@ -1,3 +1,5 @@
+// Turns skopeo's errors into short messages with a hint, and classifies why a pull failed.
+
 import { describeError } from '../base/describe-error.js'
 import { PlatformMismatchError } from './manifest.js'
 

@@ -1,3 +1,6 @@
+// Pulls container images into this computer's cache with skopeo, for a lab's registry mirror and
+// for `quorate image load`.
+
 import { readFile, rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fallBackTo } from '../base/trace.js'
@@ -70,7 +73,7 @@ export const openPuller = (
 
     const cachedSizes = await readSizes()
     if (blobs.some(({ size }, i) => cachedSizes[i] !== size)) {
-      // skopeo trusts every file that exists.
+      // skopeo trusts every file that exists, so delete those with the wrong size first.
       for (const [i, { digest, size }] of blobs.entries()) {
         if (cachedSizes[i] !== size) await rm(blobPath(directory, digest), { force: true })
       }
@@ -82,6 +85,7 @@ export const openPuller = (
       )
     }
 
+    // The first blob is the image configuration, which names the platform.
     if (blobs[0]?.mediaType?.endsWith('json')) {
       requirePlatform(await readFile(blobPath(directory, blobs[0].digest)), platform)
     }
@@ -102,7 +106,8 @@ export const openPuller = (
       .then(() => recordPull(directory, reference, image))
       .catch((error: unknown) => Promise.reject(asPullError(error)))
 
-    // The caller may have stopped waiting. The next pull meets the same error.
+    // Avoids an unhandled rejection if the caller has stopped waiting. The next pull meets the same
+    // error.
     complete.catch(fallBackTo(undefined))
     return { image, complete }
   }

@@ -1,3 +1,6 @@
+// Reads image archives (OCI layout or `docker save`) for `quorate image load`, and stores their
+// files as blobs named by digest.
+
 import { createHash } from 'node:crypto'
 import { createReadStream, createWriteStream } from 'node:fs'
 import { mkdir, open, readFile, rename } from 'node:fs/promises'
@@ -144,7 +147,7 @@ const writeOciManifest = async (
   const layers: Descriptor[] = []
   for (const [i, diffId] of diffIds.entries()) {
     const damagedError = new Error(`layer ${i + 1} is missing or damaged`)
-    // A layer that occurs twice is a link the second time.
+    // A repeated layer is only a link in the archive, so find it by its diff ID instead.
     const digest = files.get(posix.normalize(entry.Layers[i] ?? '')) ?? diffId
     const size = isDigest(digest) ? await findFileSize(blobPath(directory, digest)) : undefined
     if (!isDigest(digest) || size === undefined) throw damagedError

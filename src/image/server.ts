@@ -1,3 +1,6 @@
+// The registry mirror from which lab machines pull, because a lab's network has no route to the
+// outside. "Loaded" images are those that the user added with `quorate image load`.
+
 import { open } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
@@ -112,6 +115,7 @@ export const createImageServer = ({
     const size = (await findFileSize(path)) ?? download?.size
     if (size === undefined) throw new PullError('missing', 'no such blob')
 
+    // If the download takes long, send the headers first, so that containerd does not give up.
     const isLate =
       download && !(await waitForBlob(path, download.complete, responseTimeoutMs, closed.signal))
     // containerd continues an interrupted transfer from this position.

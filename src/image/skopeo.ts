@@ -24,7 +24,7 @@ export interface SkopeoClient {
   signal?: AbortSignal
 }
 
-/** containerd waits 30 s for a response. */
+/** Shorter than the 30 s that containerd waits for the lab's registry mirror to respond. */
 const manifestTimeoutMs = 20_000
 /** A download is aborted if nothing arrives for this long. */
 const stallMs = 120_000

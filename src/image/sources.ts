@@ -1,3 +1,6 @@
+// Resolves the argument of `quorate image load`. It tries an archive file, then an image in the
+// local Docker or podman (the "engines"), and then a registry.
+
 import { constants } from 'node:fs'
 import { copyFile, mkdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -62,7 +65,9 @@ const readFromArchive = async (
 
     const name = options.name ?? entry.name
     if (name === undefined) throw problemError('image-without-name', { source })
-    if ((imagesByName.get(name)?.image ?? image).top.digest !== image.top.digest) {
+
+    const existingImage = imagesByName.get(name)?.image
+    if (existingImage && existingImage.top.digest !== image.top.digest) {
       throw problemError('image-name-ambiguous', { source, name })
     }
     if (name.includes('@') && !name.endsWith(image.top.digest)) {
@@ -73,7 +78,7 @@ const readFromArchive = async (
     usableNames.add(entry.name)
   }
 
-  // An archive can have an entry for each platform, with the same name.
+  // A name can have one entry per platform, so fail only if none of its entries matches.
   if (imageEntries.some(({ name }) => !usableNames.has(name))) {
     throw new PlatformMismatchError(
       [...new Set(mismatches.map(({ has }) => has))].join(', '),
@@ -141,8 +146,8 @@ const readByName = async (
       text: `${engine} could not look for ${source}: ${reason}`,
     })
 
-  // Engines save an image without its original manifest, so only a registry has the content of a
-  // digest.
+  // Skip the engines for a name with a digest: they save an image without its original manifest, so
+  // the digest would differ.
   const engine = reference.digest
     ? undefined
     : await saveFromEngine(source, archive, { signal, onFailure })

@@ -1,3 +1,6 @@
+// Two cgroup v2 implementations for the machines of a lab: through systemd, and directly on
+// cgroupfs.
+
 import { writeFile } from 'node:fs/promises'
 import { fallBackTo } from '../base/trace.js'
 import { runProcess, shellQuote } from '../machine/process.js'

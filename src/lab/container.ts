@@ -1,3 +1,6 @@
+// Starts, stops and removes one lab machine: a systemd-nspawn container whose root is an overlay on
+// the bundle's root file system. Its "disks" are directories on this computer.
+
 import { spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, realpath, rm, stat } from 'node:fs/promises'
@@ -156,8 +159,8 @@ export const cutPower = async (
 }
 
 /**
- * The kernel removes the interface of a dead machine with a delay. Until then, a new machine cannot
- * have an interface with the same name.
+ * Deletes a dead machine's network interface now. The kernel would do so only after a delay, during
+ * which the machine could not start with the same interface name.
  */
 export const removeVeth = (paths: LabPaths, cluster: string, machine: string): Promise<void> =>
   runIpLink(paths, ['delete', getVethName(cluster, machine)])

@@ -1,3 +1,5 @@
+// A lab image is the equivalent of a VM image for lab machines. It is not a container image.
+
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'

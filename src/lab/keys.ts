@@ -11,7 +11,7 @@ import type { LabPaths } from './paths.js'
 const getFileSize = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0
 
 const ensureKeyPair = async (paths: LabPaths, path: string, comment: string): Promise<void> => {
-  // A power failure of the computer can leave empty files.
+  // Check the size, because a power failure of the computer can leave empty files.
   if (getFileSize(path) > 0 && getFileSize(`${path}.pub`) > 0) return
 
   const key = shellQuote(path)

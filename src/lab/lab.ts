@@ -1,3 +1,7 @@
+// A lab runs a cluster's machines as systemd-nspawn containers in a private network namespace on
+// this computer. A relay process forwards connections into it. A "hosted" cluster has its control
+// plane in another ("host") cluster, and its machines join the network of that cluster's lab.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -49,8 +53,8 @@ export interface Lab {
    */
   requireHost(emit?: Emit): Promise<void>
   /**
-   * Sets up the limits of this computer, network, keys, relay and, for `pulls`, the registry. Boots
-   * nothing. Throws the problems of `requireHost`.
+   * Sets up kernel limits, the network, SSH keys and the relay. Unless `pulls` is false, also
+   * starts the registry mirror. Boots nothing. Throws the problems of `requireHost`.
    */
   prepare(emit?: Emit, options?: { pulls?: boolean }): Promise<void>
   isRunning(machine: string): Promise<boolean>
@@ -101,18 +105,15 @@ const getCpuWeight = (cluster: Cluster, machine: string): number => {
 }
 
 /**
- * Weight of the machine that starts first. Shared work runs in sequence anyway; if the first API
- * server is up early, this work is done while the others start.
+ * CPU weight of the machine that should start first. If the first API server is up early, the
+ * sequential cluster-wide steps can run while the other machines start.
  */
 const favouredWeight = 8
 
-/**
- * Returns the lab of a cluster, whose machines are systemd-nspawn containers in a private network
- * namespace. Nothing is created before `prepare` and `boot`.
- */
+/** Returns the lab of a cluster. Nothing is created before `prepare` and `boot`. */
 export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
-  const host = cluster.hosted?.host
-  const paths = labPaths(stateRoot, cluster.name, host?.name)
+  const hostCluster = cluster.hosted?.host
+  const paths = labPaths(stateRoot, cluster.name, hostCluster?.name)
   const sshSettings = {
     controlDir: getControlDir(`lab/${cluster.name}`),
     knownHostsFile: paths.knownHosts,
@@ -120,9 +121,9 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     prefix: buildNsenterPrefix(paths),
     // The user's SSH settings for real hosts, such as a jump host, do not apply to lab machines.
     configFile: 'none',
-    // OpenSSH's default key exchange is resistant to quantum computers and takes 90 ms of CPU time
-    // for each login. This network cannot be intercepted.
-    // CPUs have instructions for AES, so it takes a third less time than the default cipher.
+    // Cheaper algorithms, because this network cannot be intercepted. OpenSSH's default
+    // post-quantum key exchange takes 90 ms of CPU time per login, and hardware AES takes a third
+    // less time than the default cipher.
     options: ['KexAlgorithms=curve25519-sha256', 'Ciphers=aes128-gcm@openssh.com'],
     persistSeconds,
     keepConnection: true,
@@ -182,12 +183,12 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     if (cluster.network.zoneSubnets) throw problemError('lab-has-one-subnet', {})
 
     requireRoot()
-    if (!host) {
+    if (!hostCluster) {
       await requireFreeNetwork(paths, cluster.network.machineSubnet)
-    } else if (!(await hasNetwork(labPaths(stateRoot, host.name)))) {
+    } else if (!(await hasNetwork(labPaths(stateRoot, hostCluster.name)))) {
       throw problemError('host-cluster-lab-missing', {
         cluster: cluster.name,
-        host: host.name,
+        host: hostCluster.name,
         file: cluster.hosted?.hostFile ?? '',
       })
     }
@@ -202,12 +203,12 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
 
   const prepare: Lab['prepare'] = async (emit = () => undefined, { pulls = true } = {}) => {
     await requireHost(emit)
-    await raiseHostLimits(cluster.machines.length + (host?.machines.length ?? 0), emit)
+    await raiseHostLimits(cluster.machines.length + (hostCluster?.machines.length ?? 0), emit)
     if (cluster.network.plugin.kind !== 'routed') await loadBridgeFilter(emit)
 
     await withDiskFullError('lab', async () => {
       await clearRemovalFlag(paths)
-      if (host) await recordHostLab(paths, host.name)
+      if (hostCluster) await recordHostLab(paths, hostCluster.name)
       else await ensureLabNetwork(paths, cluster.network.machineSubnet)
 
       keys = ensureLabKeys(paths, cluster.machines)
@@ -216,7 +217,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       if (!pulls) return
 
       // A hosted cluster uses the registry of its host's lab.
-      const { name, network } = host ?? cluster
+      const { name, network } = hostCluster ?? cluster
       const gateway = getLabGateway(network.machineSubnet)
       await startRegistry(labPaths(stateRoot, name), stateRoot, gateway, emit)
     })

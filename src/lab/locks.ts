@@ -1,3 +1,5 @@
+// Serialises the shell scripts that change a lab, and stops new ones once its removal has started.
+
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'

@@ -1,3 +1,6 @@
+// Prepares a lab machine for its first boot, as cloud-init would: address, host name, SSH keys and
+// systemd settings. The files go into the upper directory of its overlay root.
+
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { getPrefixLength } from '../base/ipv4.js'
@@ -67,7 +70,9 @@ const unusedGenerators = [
   'veritysetup',
 ].map((name) => `systemd-${name}-generator`)
 
-/** Debian's default kernel settings. They would change the kernel of this computer. */
+/**
+ * Debian's default sysctl files. They are masked, because they would change this computer's kernel.
+ */
 const debianSysctlFiles = ['10-coredump-debian.conf', '50-pid-max.conf', '99-protect-links.conf']
 
 const sshdSettings = `PasswordAuthentication no
@@ -80,7 +85,7 @@ HostKey /etc/ssh/ssh_host_ed25519_key
 `
 
 /**
- * The machines share the kernel of this computer, which already stores its log. Each machine would
+ * Keeps the kernel log out of the journal. The machines share this computer's kernel, so each would
  * copy thousands of lines at boot.
  */
 const journalSettings = `[Journal]
@@ -131,8 +136,8 @@ export const writeMachineRoot = async (
     ['etc/ssh/sshd_config.d/quorate-lab.conf', sshdSettings, 0o600],
     ['etc/systemd/journald.conf.d/quorate-lab.conf', journalSettings, 0o644],
     ['root/.ssh/authorized_keys', keys.authorizedKey, 0o600],
-    // `systemctl enable` would update the links of old init scripts, and systemd would read all
-    // units again for each one.
+    // A no-op replacement. Otherwise `systemctl enable` would update the links of SysV init
+    // scripts, and systemd would reload all units for each one.
     ['usr/lib/systemd/systemd-sysv-install', '#!/bin/sh\nexit 0\n', 0o755],
     ['var/lib/quorate/stamps/bundle', `${digest}\n`, 0o600],
   ]

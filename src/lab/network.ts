@@ -1,3 +1,5 @@
+// Creates and removes a lab's isolated network: a network namespace with one bridge.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
@@ -27,6 +29,10 @@ const identifyNamespace = async (paths: LabPaths): Promise<string | undefined> =
   return `${paths.namespace} ${namespaceId} ${bootId.trim()}`
 }
 
+/**
+ * `incomplete` = this lab started to create the namespace. `foreign` = something else owns its
+ * name.
+ */
 type Ownership = 'absent' | 'incomplete' | 'ours' | 'foreign'
 
 const readOwnership = async (paths: LabPaths): Promise<Ownership> => {

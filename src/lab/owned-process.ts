@@ -1,3 +1,5 @@
+// PID files for a lab's background processes, which outlive the command that started them.
+
 import { readFile } from 'node:fs/promises'
 import { replaceFile } from '../base/atomic-file.js'
 import { discardError } from '../base/trace.js'
@@ -15,6 +17,7 @@ export interface OwnedProcess {
 export const readProcessStartTime = async (pid: number): Promise<string | undefined> => {
   try {
     const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
+    // The fields after the command name: index 0 is the state, and index 19 the start time.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     // A zombie has exited and only waits to be reaped.
     return fields[0] === 'Z' ? undefined : fields[19]

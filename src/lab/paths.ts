@@ -4,11 +4,14 @@ import { sha256 } from '../base/sha256.js'
 /** Paths of one lab. Everything below `dir` belongs to the lab and is removed with it. */
 export interface LabPaths {
   dir: string
+  /** The name of the network namespace. */
   namespace: string
   /** Bridge in the namespace, to which every machine is connected. */
   bridge: string
+  /** The private SSH key with which quorate logs in to the machines. */
   identity: string
   knownHosts: string
+  /** The socket of the relay, the process that forwards connections into the namespace. */
   relaySocket: string
   relayState: string
   /** The images of `quorate image load`. */
@@ -25,15 +28,19 @@ export interface LabPaths {
 
 export interface MachinePaths {
   dir: string
+  /** The overlayfs upperdir. */
   upper: string
+  /** The overlayfs workdir. */
   work: string
+  /** The mount point of the overlay. */
   root: string
+  /** Holds the containerd, kubelet and etcd directories, which cannot be on the overlay. */
   data: string
   pid: string
   console: string
   /**
-   * Created last and removed first in a machine's directory. If it does not exist, the machine is
-   * created again.
+   * A marker file, created last and removed first in a machine's directory. If it does not exist,
+   * the machine is created again.
    */
   written: string
 }

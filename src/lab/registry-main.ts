@@ -1,14 +1,12 @@
+// The process that serves a lab's registry mirror. It runs in the lab's network namespace, so it
+// cannot connect to anything outside. File descriptor 3 is the computer's own network namespace, in
+// which it starts skopeo.
+
 import { imageCacheDirectory, imageRetentionMs, pruneImageCache } from '../image/cache.js'
 import { openPuller } from '../image/pull.js'
 import { createImageServer } from '../image/server.js'
 import { labPaths } from './paths.js'
 
-/**
- * The registry of a lab. It runs in the lab's namespace, so it cannot connect to anything outside.
- * File descriptor 3 is the network namespace of the computer, in which it starts skopeo.
- *
- * Arguments: address, port, state directory.
- */
 const [address = '', port = '', stateRoot = ''] = process.argv.slice(2)
 
 const log = (line: string): void => {

@@ -21,6 +21,7 @@ import { buildNsenterPrefix } from './network.js'
 import { readRunningProcess, renderRecordOwnPid } from './owned-process.js'
 import type { LabPaths } from './paths.js'
 
+/** The environment variables that affect pulls. The registry restarts when one of them changes. */
 const pullVariablePattern =
   /^((https?|no)_proxy|SSL_CERT_.*|DOCKER_CONFIG|REGISTRY_AUTH_FILE|CONTAINERS_.*|XDG_.*_(HOME|DIR)|HOME|PATH|SUDO_UID|QUORATE_REGISTRIES)$/i
 
@@ -68,7 +69,7 @@ export const startRegistry = async (
   await rm(processPath, { force: true })
   await replaceFile(settingsPath, settingsHash, { durable: false })
 
-  // The cluster itself needs no registry.
+  // Only warn if skopeo cannot be installed, because the cluster itself needs no registry.
   if (process.env.QUORATE_REGISTRIES !== 'none') {
     await ensureSkopeo(emit).catch((error: unknown) =>
       emit({

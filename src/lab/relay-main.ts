@@ -1,14 +1,8 @@
+// The relay process. It runs in the lab's network namespace and is the only connection into it.
+// Arguments: the path of its unix socket, then the host and port of each API endpoint.
+
 import { connect, createServer, type Socket } from 'node:net'
 
-/**
- * The relay process. It runs in the lab's namespace and is the only connection into it.
- * - File descriptor 3 is a listener on 127.0.0.1 of the computer, opened before the process entered
- *   the namespace. It forwards connections to the cluster's endpoint.
- * - A unix socket, which works across network namespaces: quorate writes "HOST PORT TIMEOUT_MS\n"
- *   and gets "ok\n" or "error REASON\n", then the connection is forwarded.
- *
- * Arguments: socket path, then host and port of each endpoint.
- */
 const [socketPath = '', ...endpointArgs] = process.argv.slice(2)
 
 const endpoints = endpointArgs.flatMap((host, i) =>
@@ -109,13 +103,15 @@ const connectToAnyEndpoint = (
   tryNextEndpoint()
 }
 
-// Forwards the port on 127.0.0.1 to the cluster's endpoint.
+// Forwards a port on the computer's 127.0.0.1 to the cluster's endpoint. File descriptor 3 is its
+// listener, which was opened before this process entered the namespace.
 createServer((client) => {
   client.on('error', () => undefined)
   connectToAnyEndpoint(5000, (server) => (server ? pipeSockets(client, server) : client.destroy()))
 }).listen({ fd: 3 })
 
-// Forwards a connection on the unix socket to the address in its first line.
+// Forwards to any address, through a unix socket, which works across network namespaces. quorate
+// first writes "HOST PORT TIMEOUT_MS\n", and gets "ok\n" or "error REASON\n".
 createServer((client) => {
   client.on('error', () => undefined)
   let buffer = Buffer.alloc(0)

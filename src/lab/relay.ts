@@ -1,3 +1,6 @@
+// Starts, stops and dials through a lab's relay (relay-main.ts): the background process that
+// forwards TCP connections from this computer into the lab's isolated network namespace.
+
 import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'

@@ -1,3 +1,6 @@
+// Manages the directory with OpenSSH's ControlMaster sockets, through which commands share one
+// connection per machine.
+
 import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,7 +18,8 @@ import { runProcess } from './process.js'
 const maxDirLength = (isLinux() ? 107 : 103) - 56
 
 /**
- * The user's directory for sockets. After `su`, XDG_RUNTIME_DIR still names that of another user.
+ * Finds a directory whose path is short enough for sockets. XDG_RUNTIME_DIR is used only if the
+ * user owns it, because after `su` it still names another user's directory.
  */
 const findRuntimeDir = (uid: number): string => {
   const dir = process.env.XDG_RUNTIME_DIR

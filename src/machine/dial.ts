@@ -1,3 +1,6 @@
+// Opens TCP connections to ports of existing hosts, directly or through SSH port forwarding. A
+// "gateway" is the machine whose SSH connection does the forwarding.
+
 import { createConnection, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describeError } from '../base/describe-error.js'
@@ -111,12 +114,13 @@ export const createHostDialer = (
   let route: 'direct' | 'ssh' | undefined
 
   const dialViaGateways: Dial = async (host, port, options) => {
-    const owners = machines.filter((machine) => machine.address === host)
-    const gateways = owners.length > 0 ? owners : machines.slice(0, maxGateways)
+    const machinesAtAddress = machines.filter((machine) => machine.address === host)
+    const gateways =
+      machinesAtAddress.length > 0 ? machinesAtAddress : machines.slice(0, maxGateways)
     return await dialThroughSsh(gateways, host, port, options)
   }
 
-  /** A refused connection is also a response. */
+  /** A refused connection still shows that the host is directly reachable. */
   const isConnectionRefused = (error: unknown): boolean =>
     error instanceof ProblemError && /ECONNREFUSED/.test(String(error.problem.data.reason))
 
@@ -129,6 +133,7 @@ export const createHostDialer = (
       (error: unknown) => isConnectionRefused(error),
     )
 
+    // True = the host responded, false = the dial failed, undefined = still pending.
     const earlyResult = await Promise.race([
       directResponded,
       sleep(sshFallbackDelayMs, undefined, { ref: false }),
@@ -142,7 +147,8 @@ export const createHostDialer = (
         directDial,
         dialViaGateways(host, port, { ...options, timeoutMs }),
       ])
-      route = (await Promise.race([directResponded, sleep(0, false)])) ? 'direct' : 'ssh'
+      const hasDirectResponded = await Promise.race([directResponded, sleep(0, false)])
+      route = hasDirectResponded ? 'direct' : 'ssh'
       if (route === 'ssh') {
         directDial.then((unusedSocket) => unusedSocket.destroy(), fallBackTo(undefined))
       }
@@ -155,9 +161,9 @@ export const createHostDialer = (
   }
 
   return async (host, port, options) => {
-    const nearest = machines.find((machine) => machine.address === host) ?? machines[0]
-    if (route === undefined && (await nearest?.login())?.isBehindProxy) route = 'ssh'
-    if (route === 'direct' || !nearest) return await dialDirectly(host, port, options)
+    const sampleMachine = machines.find((machine) => machine.address === host) ?? machines[0]
+    if (route === undefined && (await sampleMachine?.login())?.isBehindProxy) route = 'ssh'
+    if (route === 'direct' || !sampleMachine) return await dialDirectly(host, port, options)
 
     const dial = route === 'ssh' ? dialViaGateways : detectRoute
     const connection = await dial(host, port, options)
@@ -167,7 +173,7 @@ export const createHostDialer = (
 }
 
 /**
- * Within one network, a response takes about a millisecond. A lost packet is sent again after a
- * second.
+ * How long a direct dial may take before SSH is tried too. Within one network, a response takes
+ * about a millisecond, and a lost packet is resent only after a second.
  */
 const sshFallbackDelayMs = 500

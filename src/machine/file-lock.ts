@@ -1,11 +1,12 @@
+// Inter-process locks for macOS, which does not have the abstract sockets that process-lock.ts
+// uses. Its open(2) can take a flock(2) lock, which is released when the process exits.
+
 import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pause } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
 
-// Locks for macOS, which has no sockets with abstract names. Its open(2) can take a lock of
-// flock(2), which is released when the process exits. Node has no names for these flags of
-// <sys/fcntl.h>.
+// O_SHLOCK and O_EXLOCK from <sys/fcntl.h>. Node has no constants for them.
 const sharedLock = 0x10
 const exclusiveLock = 0x20
 

@@ -1,3 +1,5 @@
+// Runs commands on the local computer with a deadline, and quotes arguments for a shell.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { basename } from 'node:path'

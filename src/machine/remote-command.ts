@@ -1,3 +1,6 @@
+// Wraps commands for SSH, so that they run as root with a deadline, can be killed, and their output
+// can be told apart from that of the login shell.
+
 import { randomBytes } from 'node:crypto'
 import { formatShellCommand, shellQuote } from './process.js'
 
@@ -60,7 +63,8 @@ export const buildStreamedCommand = (
         const rest = preamble.subarray(markerIndex + start.length + 1)
         preamble = undefined
 
-        // Without output, the first thing that a reader gets is the error of the command.
+        // Yield no empty chunk, so that a command that fails without output throws on the first
+        // read.
         if (rest.length > 0) yield rest
       }
     },

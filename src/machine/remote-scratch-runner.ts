@@ -1,3 +1,6 @@
+// A `ScratchRunner` on a host: runs a bundle's binaries, such as etcd, unprivileged in a temporary
+// directory over SSH, without installing them.
+
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
@@ -21,7 +24,7 @@ import type { SshMachine } from './ssh.js'
 
 /** Not /tmp or /var, which can be mounted noexec. */
 const parentDir = '/usr/local'
-/** No distribution gives this number to a user (systemd's list of UIDs). */
+/** The binaries run as this UID, which no distribution assigns (systemd's list of UIDs). */
 const uid = 65533
 /** Stays free, so that an etcd member on the same disk can write. */
 const reserveBytes = 1024 ** 3
@@ -171,7 +174,8 @@ export const remoteScratchRunner =
             )
             return child
           },
-          // etcd needs a copy, and another one while it defragments.
+          // Needs room for three copies: the file, etcd's database, and another while it
+          // defragments.
           provideFile: (path) => uploadFile(machine, path, `${directory}/${basename(path)}`, 3),
           socket: async (name) => {
             const server = createServer((client) =>

@@ -4,8 +4,9 @@ import type { Machine } from './machine.js'
 import { isUnreachableError } from './ssh-errors.js'
 
 /**
- * How long a host must be unreachable to count as gone. A busy host can miss some requests. If it
- * is treated as gone, its pods are deleted while they run, and its components are not removed.
+ * How long a host must be unreachable to count as dead. It is long because a busy host can miss
+ * some requests. If it were mistaken for dead, its pods would be deleted while they run, and its
+ * components would not be removed.
  */
 export const goneAfterMs = 20_000
 

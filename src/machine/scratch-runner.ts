@@ -67,7 +67,8 @@ export const localScratchRunner =
 
           return runProcess([getBinaryPath(binary), ...args], { ...options, cwd })
         },
-        // Variables such as ETCD_NAME would conflict with the flags.
+        // The environment is empty, because variables such as ETCD_NAME would conflict with the
+        // flags.
         start: async (binary, args) =>
           spawn('/bin/sh', ['-c', runUntilStdinCloses, 'sh', getBinaryPath(binary), ...args], {
             cwd: directory,

@@ -1,3 +1,5 @@
+// Runs commands over an existing OpenSSH ControlMaster connection, without starting `ssh` for each.
+
 import { connect, type Socket } from 'node:net'
 import { constants } from 'node:os'
 import { problemError } from '../model/problem.js'

@@ -3,6 +3,7 @@ import { LineSplitter, OutputBuffer } from './output.js'
 
 /** The state of an SSH session channel (RFC 4254), which runs one command on the machine. */
 export interface Channel {
+  /** The command line for the login shell. */
   line: string
   /**
    * The machine's number for this channel. Undefined until the machine has opened the channel and
@@ -20,6 +21,7 @@ export interface Channel {
   exit: number | undefined
   stdout: OutputBuffer
   stderr: OutputBuffer
+  /** Passes each line of standard error to `onLine`. */
   lines: LineSplitter | undefined
   end(outcome: { exit: number } | { error: unknown }): void
 }

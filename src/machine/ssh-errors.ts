@@ -1,3 +1,5 @@
+// Classifies the failures of ssh and sudo by their messages.
+
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
 import { lastLine } from './process.js'
@@ -93,6 +95,10 @@ export const findSudoError = (login: SshLogin, stderr: string): ProblemError | u
   )
 }
 
+/**
+ * Whether SSH itself failed, not the command. Q3003 to Q3008 are the host key, login and connection
+ * problems of `toSshConnectionError`.
+ */
 export const isConnectionError = (error: unknown): error is ProblemError =>
   error instanceof ProblemError &&
   (/^Q300[3-8]$/.test(error.problem.code) ||

@@ -1,3 +1,5 @@
+// The `Fleet` (all machines of a cluster, and access to their network) for existing hosts over SSH.
+
 import { randomUUID } from 'node:crypto'
 import { rmdir } from 'node:fs/promises'
 import { fallBackTo } from '../base/trace.js'
@@ -63,8 +65,8 @@ export const createSshFleet = (cluster: Cluster): Fleet => {
   const controlDir = getControlDir(cluster.name)
   let check = (): void => {}
 
-  // Another command for the same cluster can run on this computer, and each closes its connections
-  // when it exits.
+  // A random connection ID keeps this process's SSH connections separate. Otherwise, another
+  // quorate command for the same cluster would close them when it exits.
   const sharedSettings = { controlDir, connection: randomUUID(), check: () => check() }
   const machines = cluster.machines.map((machine) =>
     createSshMachine(machine, {

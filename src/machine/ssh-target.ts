@@ -35,13 +35,13 @@ export interface SshTarget {
   prefix?: readonly string[]
   connectTimeoutMs?: number
   /**
-   * Users of the same machine with different values do not share a connection, so none of them
-   * interrupts the commands of another.
+   * An ID for the shared connection. Callers with different IDs get separate connections, so
+   * closing one does not interrupt the commands of another.
    */
   connection?: string
   /** Hosts and subnets that scripts reach without the proxy of the machine. */
   direct?: readonly string[]
-  /** Called before each command. It can throw. */
+  /** Called before each command. Throws if this process must no longer change the host. */
   check?: () => void
 }
 

@@ -1,3 +1,7 @@
+// Runs commands on a machine with the system's OpenSSH, so that the user's ssh_config, agents, jump
+// hosts and hardware keys work. Each machine has one shared connection (ControlMaster): the first
+// command opens it with an `ssh` process, and later ones use its control socket.
+
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -47,11 +51,8 @@ const maxSessions = 8
 const maxLoginAttempts = 5
 
 /**
- * A machine that is reached with the system's OpenSSH, so that the user's ssh_config, agents, jump
- * hosts and hardware keys work. Each machine has one shared connection (ControlMaster): the first
- * command opens it with an `ssh` process, further ones use its control socket. Throws
- * command-failed and disk-full for a failed command, command-timed-out at its deadline (the command
- * is killed on the machine), host-key-changed to sudo-refused for the connection.
+ * Methods throw command-failed or disk-full for a failed command, command-timed-out at its deadline
+ * (the command is killed on the machine), or a connection or sudo problem from ssh-errors.ts.
  */
 export class SshMachine implements Machine {
   readonly name: string
@@ -62,6 +63,7 @@ export class SshMachine implements Machine {
   #pinnedAddressOptions: string[] | undefined
   #login: Promise<SshLogin> | undefined
   readonly #forwards = new Map<string, Promise<void>>()
+  /** Set while the first command opens the connection. Resolves to its connection error, if any. */
   #opening: Promise<ProblemError | undefined> | undefined
   #shared: Promise<SharedConnection | undefined> | undefined
 
@@ -80,7 +82,8 @@ export class SshMachine implements Machine {
   }
 
   /**
-   * Cached, because it starts a process. A failure is not cached: this computer may have been busy.
+   * Resolves the effective SSH settings, without logging in. Cached, because it starts a process. A
+   * failure is not cached: this computer may have been busy.
    */
   login(): Promise<SshLogin> {
     this.#login ??= resolveSshLogin(this.#target).catch((error: unknown) => {
@@ -157,6 +160,7 @@ export class SshMachine implements Machine {
   async stream(
     script: string,
   ): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
+    // A no-op command opens the shared connection.
     await this.exec(['true'])
     const { line, after } = buildStreamedCommand(script)
     const [command, ...args] = this.argv()
@@ -318,6 +322,8 @@ export class SshMachine implements Machine {
       result.stdout = result.stdout.slice(markerIndex + command.start.length + 1)
     }
 
+    // Status 255 means that ssh failed, unless the marker shows that the command itself returned
+    // it.
     if (result.exit === sshFailureStatus) {
       if (!result.stderr.includes(command.mark)) {
         throw toSshConnectionError(login, result.stderr, description, markerIndex >= 0)

@@ -24,7 +24,7 @@ const toUploadError = (machine: string, path: string, stderr: string): Error => 
 /**
  * Sends a local file over `ssh`. It is written to a temporary file, its size is compared, then it
  * is flushed and renamed. Throws upload-incomplete if it does not arrive completely, disk-full if
- * the disk on the machine is full, host-key-changed to ssh-connection-lost for the connection, and
+ * the disk on the machine is full, a problem from ssh-errors.ts if the connection fails, and
  * the signal's reason.
  */
 export const uploadOverSsh = async (
