@@ -23,7 +23,9 @@ export interface Assumptions extends MachineReliability {
   cluster?: string
   /** The timing profile of the predictions. */
   timing: string
+  /** The API outage when one redundant machine fails without warning. */
   failure: KnownOutage
+  /** The API outage when one redundant machine is rebooted cleanly. */
   reboot: KnownOutage
 }
 

@@ -1,3 +1,6 @@
+// The probability model behind `quorate advise`: the expected yearly API downtime of a control
+// plane topology, from how often machines fail and how long repairs, failovers and reboots take.
+
 export const yearMs = 365.25 * 86_400_000
 
 /**
@@ -26,9 +29,11 @@ export interface ControlPlaneTopology {
 
 /** Expected API downtime per year, by cause. */
 export interface Downtime {
-  /** Too many machines are down at once. */
+  /** Total time waiting for a repair, because too many machines are down to fail over. */
   repairsMs: number
+  /** Total time failing over from failed machines. */
   failoversMs: number
+  /** Total outage caused by planned reboots. */
   rebootsMs: number
   totalMs: number
 }
@@ -109,7 +114,7 @@ export const estimateDowntime = (
 ): Downtime => {
   const groups = listGroups(topology).map((group) => estimateGroup(group, machines))
   const availability = combineAvailability(groups)
-  const repairsMs = Math.max(0, 1 - availability) * yearMs
+  const waitingForRepairMs = Math.max(0, 1 - availability) * yearMs
 
   // A failover adds downtime only while the other groups are available.
   const failoverCounts = groups.map((group) => {
@@ -128,9 +133,9 @@ export const estimateDowntime = (
   const rebootsMs = availability * machines.reboots * sum(rollingRebootOutagesMs)
 
   return {
-    repairsMs,
+    repairsMs: waitingForRepairMs,
     failoversMs,
     rebootsMs,
-    totalMs: Math.min(yearMs, repairsMs + failoversMs + rebootsMs),
+    totalMs: Math.min(yearMs, waitingForRepairMs + failoversMs + rebootsMs),
   }
 }

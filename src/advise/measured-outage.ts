@@ -6,7 +6,10 @@ import type { KnownOutage } from './advice.js'
 export const machineLossFaultIds = /^(control-plane|holder)-(power|isolated|freeze)$/
 export const machineRebootFaultIds = /^(control-plane|holder)-reboot$/
 
-/** The time from the first to the last failed request, in the worst repetition. */
+/**
+ * The time from the first to the last failed request, in the worst repetition. Infinite if the API
+ * did not recover until the fault was reverted. Undefined without a valid measurement.
+ */
 const getOutageMs = (fault: FaultReport): number | undefined => {
   const probe = fault.measured.find((result) => result.probe === fault.predicted.probe)
   if (!probe || fault.verdict === 'not-evaluated' || !fault.effectProof.proven) return undefined

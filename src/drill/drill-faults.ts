@@ -42,8 +42,8 @@ interface FaultInput {
  */
 const getToleratedChecks = (
   { computer }: DrillEnvironment,
-  { accepted }: Pick<FaultsOptions, 'accepted'>,
-): ReadonlySet<string> => (computer.lab ? new Set() : accepted)
+  { accepted: initiallyFailingChecks }: Pick<FaultsOptions, 'accepted'>,
+): ReadonlySet<string> => (computer.lab ? new Set() : initiallyFailingChecks)
 
 /**
  * Runs the planned faults in sequence and waits for the cluster to recover between them. Returns
@@ -99,8 +99,9 @@ const recoverFromFault = async (
   if (options.signal.aborted || record.moments.healedMs === undefined) return undefined
 
   if (planned.control === 'must-hold') {
-    // If checks fail without a fault, the drill itself overloads the cluster. Waiting would only
-    // prolong that.
+    // This is the control run, which injects nothing. If checks fail without a fault, the drill's
+    // own load is too much for the cluster, so stop at once: waiting would only prolong the
+    // overload.
     const overload = findRecoveryFailure(environment, planned, record.redundancy.claims, options)
     if (overload) return overload
   }
@@ -268,9 +269,11 @@ const findRecoveryFailure = (
   environment: DrillEnvironment,
   lastFault: PlannedFault,
   checks: Redundancy['claims'],
-  { accepted }: FaultsOptions,
+  { accepted: initiallyFailingChecks }: FaultsOptions,
 ): ProblemError | undefined => {
-  const failing = checks.filter((check) => check.verdict !== 'True' && !accepted.has(check.id))
+  const failing = checks.filter(
+    (check) => check.verdict !== 'True' && !initiallyFailingChecks.has(check.id),
+  )
   const [firstFailure] = failing
   if (!firstFailure) return undefined
 

@@ -36,6 +36,7 @@ export interface DrillOptions {
   baselineMs?: number
   /** Replaces the durations of the fault table, for tests. */
   pace?: Pick<FaultSpec, 'holdMs' | 'settleMs'>
+  /** An earlier drill to compare the results with. */
   against?: { report: DrillReport; name: string }
   emit: Emit
   signal: AbortSignal

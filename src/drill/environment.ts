@@ -20,7 +20,9 @@ export type { FinalStateSource } from './final-state.js'
 export interface DrillEnvironment {
   cluster: Cluster
   timing: Timing
+  /** The computer that runs quorate, and whether the cluster is a lab on it. */
   computer: ComputerFacts
+  /** The machines' kernel releases. Faults that need a newer kernel are left out. */
   kernels: KernelReleases
   /** Reads the current host state, which determines the faults that can run. Absent in a lab. */
   readHostsState?(): Promise<HostsState>
@@ -30,6 +32,7 @@ export interface DrillEnvironment {
   mayHold: readonly string[]
   /** Starts the load clients. They write, so the API must be available. */
   measure(sink: MeasurementSink, signal: AbortSignal): Promise<Measurement>
+  /** Creates the handle that injects and reverts a fault. Changes nothing yet. */
   open(spec: FaultSpec, victims: readonly MachineSpec[], options: OpenOptions): Promise<ActiveFault>
   /**
    * Only in a lab: watches the virtual IP on a machine that will be frozen. Returns a function that
@@ -52,6 +55,6 @@ export interface DrillEnvironment {
   finalSources(prefix: string): FinalStateSource[]
   /** Each etcd member's store hash at a common revision. Empty if they could not be compared. */
   hashes(signal: AbortSignal): Promise<MemberHash[]>
-  /** Reverts open faults on all machines. Returns a description of each, with its machine. */
+  /** Reverts leftover faults on all machines. Returns a description of each, with its machine. */
   undoOpenFaults(): Promise<{ what: string; ok: boolean }[]>
 }

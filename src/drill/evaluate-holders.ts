@@ -35,29 +35,41 @@ export const evaluateVipHolders = (
     | 'holderStays'
   >,
 ): VirtualIpResult | undefined => {
-  const { mayHold, owners, oneHolder, thawSeen, splitExpected, splitLimitMs } = record
-  const { brokenMs, healedMs, toMs, redundancyBackMs = 0 } = record.moments
-  if (mayHold.length === 0 || brokenMs === undefined || toMs === undefined) return undefined
+  const {
+    mayHold: possibleHolders,
+    owners: holderIntervals,
+    oneHolder,
+    thawSeen: wasThawObserved,
+    splitExpected,
+    splitLimitMs,
+  } = record
+  const { brokenMs: injectedMs, healedMs: revertedMs, toMs, redundancyBackMs = 0 } = record.moments
+  if (possibleHolders.length === 0 || injectedMs === undefined || toMs === undefined)
+    return undefined
 
   // The sides of a partition reconnect after the revert, which may take longer than clients need
   // to recover.
-  const endMs = oneHolder || thawSeen ? Math.max(toMs, redundancyBackMs) : toMs
-  const ownershipSummary = measureOwnership(owners, brokenMs, endMs)
-  const getPossibleSplitMs = (samplingGaps: readonly Interval[]): number =>
-    measureOwnership(mergeOverlaps([...owners, ...samplingGaps]), brokenMs, endMs).splitMs
+  const endMs = oneHolder || wasThawObserved ? Math.max(toMs, redundancyBackMs) : toMs
+  const ownershipSummary = measureOwnership(holderIntervals, injectedMs, endMs)
 
-  const holders = mergeOverlaps(owners).filter(
-    (interval) => interval.toMs > brokenMs && interval.fromMs < endMs,
+  // A split is a time with two holders. For its upper bound, assume that a machine held the address
+  // whenever it could not be sampled.
+  const getPossibleSplitMs = (samplingGaps: readonly Interval[]): number =>
+    measureOwnership(mergeOverlaps([...holderIntervals, ...samplingGaps]), injectedMs, endMs)
+      .splitMs
+
+  const holdingPeriods = mergeOverlaps(holderIntervals).filter(
+    (interval) => interval.toMs > injectedMs && interval.fromMs < endMs,
   )
 
   return {
     ...ownershipSummary,
-    ...(record.holderStays ? { needlessMoves: Math.max(0, holders.length - 1) } : {}),
+    ...(record.holderStays ? { needlessMoves: Math.max(0, holdingPeriods.length - 1) } : {}),
     ...(splitExpected ? { splitExpected } : {}),
     ...(splitLimitMs !== undefined ? { splitLimitMs } : {}),
     ...(oneHolder ? { possibleSplitMs: getPossibleSplitMs(oneHolder.unseen) } : {}),
-    ...(thawSeen && healedMs !== undefined
-      ? { afterThawMs: measureOwnership(owners, healedMs, endMs).splitMs }
+    ...(wasThawObserved && revertedMs !== undefined
+      ? { afterThawMs: measureOwnership(holderIntervals, revertedMs, endMs).splitMs }
       : {}),
   }
 }

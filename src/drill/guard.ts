@@ -18,8 +18,8 @@ export const requireConfirmation = (
 }
 
 /**
- * Reverts faults that are still open and reports each one. Returns those that could not be
- * reverted.
+ * Reverts leftover faults and warns of each one. Returns how many were found, and descriptions of
+ * those that could not be reverted.
  */
 export const revertLeftoverFaults = async (
   environment: DrillEnvironment,

@@ -1,3 +1,7 @@
+// Turns the user's selection into the ordered list of faults to inject. Controls test the drill
+// itself: it must measure no outage for `must-hold`, and an outage for `must-fail`. An observed
+// cluster is one that quorate did not build.
+
 import type { Cluster } from '../model/cluster.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import type { DrillEnvironment } from './environment.js'
@@ -27,11 +31,14 @@ export interface DrillPlan {
   risks: { id: string; because: string }[]
 }
 
-/** By default, the kubelet delays a container restart by up to five minutes. */
-const restartBackOffMs = 360_000
+/**
+ * The recovery time limit in an observed cluster. It exceeds the five minutes by which a default
+ * kubelet may delay a container restart.
+ */
+const observedRecoveryTimeoutMs = 360_000
 /**
  * A request that hangs counts as failed only after two seconds, and a balancer sends only some
- * requests to the victim.
+ * requests to the victim. So a fault must last this much longer than the outage that it is to show.
  */
 const seriousOutageMarginMs = 10_000
 
@@ -50,10 +57,13 @@ const withObservedTimeouts = (
     ? Math.max(spec.holdMs, seriousMs + seriousOutageMarginMs)
     : spec.holdMs
 
-  return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: restartBackOffMs } }
+  return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: observedRecoveryTimeoutMs } }
 }
 
-const findExplanations = (spec: FaultSpec, cluster: Cluster): Pick<PlannedFault, 'findings'> => {
+const findRelatedDoctorFindings = (
+  spec: FaultSpec,
+  cluster: Cluster,
+): Pick<PlannedFault, 'findings'> => {
   const findings = listFaultFindings(spec, cluster).map(
     ({ faults: _, outageMs: __, ...finding }) => finding,
   )
@@ -68,7 +78,7 @@ const describeLongOutage = (
 ): string | undefined => {
   if (worstMs === null) return `the outage would last until the revert (${formula})`
 
-  // When an API server exits, kubelets connect to another one immediately.
+  // When an API server exits, kubelets connect to another one immediately, so nodes stay Ready.
   const resetsConnections =
     spec.predicted === 'api-server-killed' || spec.predicted === 'api-server-stopped'
   if (resetsConnections || worstMs < getNodeOutageToleranceMs(cluster)) return undefined
@@ -134,7 +144,7 @@ const toPlannedFault = (
   role: location.zone === undefined ? (location.machine ?? spec.victim) : `zone ${location.zone}`,
   ...location,
   predicted: prediction,
-  ...findExplanations(spec, cluster),
+  ...findRelatedDoctorFindings(spec, cluster),
   repeat: round,
 })
 

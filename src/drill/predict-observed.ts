@@ -1,3 +1,7 @@
+// Adjusts the outage predictions of predict.ts for an observed cluster: one that quorate did not
+// build. Such a cluster lacks quorate's safeguards, such as the health gate that rejects
+// connections to an API server whose local etcd member is down.
+
 import { backendDetectMs, usedTooEarlyMs, withoutEtcdMs } from '../config/outage/api-server.js'
 import { etcdElectionMs } from '../config/outage/etcd.js'
 import { type Cluster, getTopology, hasVirtualIp } from '../model/cluster.js'
@@ -138,6 +142,7 @@ export const predictObservedOutage = (
 
   const worstOutage = combineParallel(...outages)
 
+  // A killed etcd member is restarted, which ends an otherwise unbounded outage.
   const isRestarted =
     spec.mechanism.kind === 'script' &&
     spec.mechanism.script === 'kill-process' &&

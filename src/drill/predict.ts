@@ -1,3 +1,7 @@
+// Predicts the outage that each fault should cause, from the cluster's topology and timing
+// settings. The `...Ms` formulas of config/outage/ return an `OutageSpan`: a range and its reason.
+// An unbounded outage lasts until the revert. The holder is the balancer with the virtual IP.
+
 import {
   apiGateMs,
   apiServerRestartMs,
@@ -60,8 +64,8 @@ import { predictObservedOutage } from './predict-observed.js'
 import type { Prediction } from './report/drill-report.js'
 
 /**
- * Boot of the machines, connection of the members, and start of the API servers: the part that does
- * not depend on the timing profile. Measured on two cores: 20 to 40 s.
+ * The time for the machines to boot, the etcd members to connect and the API servers to start. It
+ * does not depend on the timing profile. Measured on two cores: 20 to 40 s.
  */
 const coldStart = span(10_000, 120_000, 'all machines boot and connect to each other, in any order')
 

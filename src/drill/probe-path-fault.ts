@@ -4,8 +4,9 @@ import type { FaultSpec } from './faults/fault.js'
 import type { Measurement } from './probes/measurement.js'
 
 /**
- * Creates the control that cuts off only the drill's own clients from the endpoint. The fault
- * exists only inside their process, so it cannot outlive them.
+ * Creates the control experiment that cuts off only the drill's own clients from the API endpoint,
+ * to verify that the drill detects an outage. The fault exists only inside their process, so it
+ * cannot outlive them.
  */
 export const createProbePathFault = (
   { inForceWhen, goneWhen }: FaultSpec,
@@ -17,7 +18,8 @@ export const createProbePathFault = (
     return { atMs }
   }
 
-  // The clients have confirmed each change before `cutPath` resolves.
+  // The clients have confirmed each change before `cutPath` resolves, so there is nothing more to
+  // verify.
   const buildProof = async (message: string) => ({
     proven: true,
     says: message,

@@ -33,6 +33,8 @@ export const recordHolders = async (
   stopWatch: (() => Promise<Interval[]>) | undefined,
   signal: AbortSignal,
 ): Promise<void> => {
+  // To verify that there never were two holders, gaps in the sampling (`unseen`) matter too. So
+  // wait for late reports, and record the gaps that remain.
   if (record.oneHolder) await waitForReports(measurement, untilMs, signal)
 
   const frozenVictimIntervals = await stopWatch?.().catch((error: unknown) => {
@@ -42,18 +44,18 @@ export const recordHolders = async (
 
   const overlapsPeriod = (interval: Interval): boolean =>
     interval.toMs >= fromMs && interval.fromMs <= untilMs
-  const { owners, unseen } = measurement.intervals()
+  const { owners: holderIntervals, unseen: samplingGaps } = measurement.intervals()
 
   if (frozenVictimIntervals) {
-    const otherOwners = owners.filter(({ label }) => label !== record.victims[0])
-    record.owners = [...otherOwners, ...frozenVictimIntervals].filter(overlapsPeriod)
+    const otherHolderIntervals = holderIntervals.filter(({ label }) => label !== record.victims[0])
+    record.owners = [...otherHolderIntervals, ...frozenVictimIntervals].filter(overlapsPeriod)
     record.thawSeen = true
   } else {
-    record.owners = owners.filter(overlapsPeriod)
+    record.owners = holderIntervals.filter(overlapsPeriod)
   }
 
   if (record.oneHolder) {
-    record.oneHolder.unseen = unseen.filter(
+    record.oneHolder.unseen = samplingGaps.filter(
       (interval) => overlapsPeriod(interval) && record.mayHold.includes(interval.label),
     )
   }

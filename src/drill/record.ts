@@ -1,3 +1,6 @@
+// The raw records that a drill stores: run.json, and timeline.json and samples.ndjson per fault.
+// Verdicts are calculated from the records alone, so a drill can be evaluated again later.
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeError } from '../base/describe-error.js'
@@ -34,6 +37,7 @@ export interface PlannedFault {
   id: string
   title: string
   category: FaultCategory
+  /** Set for a test of the drill itself, which must measure an outage, or none (`must-hold`). */
   control?: 'must-fail' | 'must-hold'
   /** Description of the role, with its zone if there is one. */
   role: string
@@ -62,6 +66,7 @@ export interface DrillHead extends RunHead {
   applications?: ApplicationFacts[]
   untried?: Untried
   planned: PlannedFault[]
+  /** Selected faults that cannot or must not run on this cluster. */
   leftOut: { id: string; title: string; because: string }[]
   /** Components whose loss is drilled separately from whole machines. */
   components: string[]
@@ -103,7 +108,9 @@ export interface FaultRecord {
   planned: PlannedFault
   /** RFC 3339. */
   at: string
+  /** The machines that the fault was injected into. */
   victims: string[]
+  /** The failure domains that it took down completely. */
   domains: Domain[]
   /** Outage limits of the secondary probes in milliseconds. Null means no limit. */
   budgets: Record<string, number | null>

@@ -30,7 +30,10 @@ import {
 import { getMaxHoldMs, waitForOutageEnd } from './wait-for-outage-end.js'
 import { waitForStableConnections } from './wait-for-stable-connections.js'
 
-/** The phases of a fault, in order. */
+/**
+ * The phases of a fault, in order. `break` injects it, `hold` keeps it active and `undo` reverts
+ * it. `settle` waits until clients succeed again, and `redundancy` until the health checks pass.
+ */
 export type FaultPhase =
   | 'prepare'
   | 'baseline'
@@ -53,7 +56,7 @@ export interface RunFaultOptions {
   acknowledged: () => number
 }
 
-const defaultRedundancyMs = 120_000
+const defaultRecoveryTimeoutMs = 120_000
 const defaultEffectTimeoutMs = 20_000
 const minUndoTimeoutMs = 120_000
 /**
@@ -74,7 +77,7 @@ const summarizeChecks = (results: readonly CheckResult[]): Redundancy['claims'] 
  */
 export class FaultRun {
   readonly record: FaultRecord
-  readonly #moments: FaultTimestamps
+  readonly #timestamps: FaultTimestamps
   #stopVipWatch: (() => Promise<Interval[]>) | undefined
 
   constructor(
@@ -87,7 +90,7 @@ export class FaultRun {
     private readonly options: RunFaultOptions,
   ) {
     this.record = createFaultRecord(environment, spec, planned, victims)
-    this.#moments = this.record.moments
+    this.#timestamps = this.record.moments
 
     const limitMs = getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
     if (options.applications.length > 0) {
@@ -96,7 +99,7 @@ export class FaultRun {
   }
 
   get #recoveryTimeoutMs(): number {
-    return this.record.redundancy.limitMs ?? defaultRedundancyMs
+    return this.record.redundancy.limitMs ?? defaultRecoveryTimeoutMs
   }
 
   get #maxHoldMs(): number {
@@ -130,7 +133,7 @@ export class FaultRun {
       if (spec.expects.thaws) {
         this.#stopVipWatch = await this.environment.watchFromOutside?.(record.victims[0] ?? '')
       }
-      this.#moments.armedMs = monotonicMs()
+      this.#timestamps.armedMs = monotonicMs()
 
       options.onPhase('baseline')
       await pause(options.baselineMs, options.signal)
@@ -143,7 +146,8 @@ export class FaultRun {
     if (fault) await this.#undo(fault)
     await this.#observeRecovery(keyPrefix)
 
-    // Requests that failed because this computer was suspended would look like a cluster outage.
+    // Requests that failed because this computer was suspended would look like a cluster outage, so
+    // the measurement does not count.
     const suspendedMs = this.environment.suspendedMs() - suspendedBeforeMs
     if (suspendedMs > maxSuspendedMs) {
       this.#markStopped(`this computer was suspended for ${Math.round(suspendedMs / 1000)} s`)
@@ -181,15 +185,15 @@ export class FaultRun {
     options.onPhase('break')
 
     // Set before the call, so that the time counts even if the injection hangs or fails.
-    this.#moments.brokenMs = monotonicMs()
+    this.#timestamps.brokenMs = monotonicMs()
     const { atMs } = await fault.inject()
-    this.#moments.brokenMs = Math.min(atMs, monotonicMs())
+    this.#timestamps.brokenMs = Math.min(atMs, monotonicMs())
 
     const proof = await fault.awaitEffect(this.#effectTimeoutMs)
     record.effectProof = { proven: proof.proven, says: proof.says }
     if (!proof.proven) return
 
-    this.#moments.effectiveMs = proof.atMs
+    this.#timestamps.effectiveMs = proof.atMs
     await this.#hold(proof.atMs)
   }
 
@@ -235,17 +239,17 @@ export class FaultRun {
   /** Reverts the fault. Runs to completion even after an error or an abort. */
   async #undo(fault: ActiveFault): Promise<void> {
     this.options.onPhase('undo')
-    this.#moments.healedMs = monotonicMs()
+    this.#timestamps.healedMs = monotonicMs()
     if (this.options.signal.aborted) this.#markStopped('interrupted')
 
     try {
       const { atMs } = await fault.undo()
       // The revert cannot have happened before its call, whatever the clock of the machine shows.
-      this.#moments.healedMs = Math.max(this.#moments.healedMs, Math.min(atMs, monotonicMs()))
+      this.#timestamps.healedMs = Math.max(this.#timestamps.healedMs, Math.min(atMs, monotonicMs()))
 
       const proof = await fault.awaitUndone(Math.max(minUndoTimeoutMs, this.#recoveryTimeoutMs))
       this.record.undoProof = { proven: proof.proven, says: proof.says }
-      if (proof.proven) this.#moments.goneMs = proof.atMs
+      if (proof.proven) this.#timestamps.goneMs = proof.atMs
     } catch (error) {
       this.record.undoProof = { proven: false, says: describeError(error) }
       this.record.notes.push(`undo: ${describeError(error)}`)
@@ -261,7 +265,7 @@ export class FaultRun {
     const redundancy = options.signal.aborted ? Promise.resolve() : this.#waitForRedundancy(untilMs)
     options.onPhase('settle')
 
-    const { brokenMs = monotonicMs() } = this.#moments
+    const { brokenMs = monotonicMs() } = this.#timestamps
     await waitForStableConnections(
       this.measurement,
       { brokenMs, forMs: this.spec.settleMs, untilMs },
@@ -269,7 +273,7 @@ export class FaultRun {
     )
 
     await waitForApplicationRecovery(this.measurement, untilMs, options.signal)
-    this.#moments.toMs = monotonicMs()
+    this.#timestamps.toMs = monotonicMs()
 
     const isFinished = await this.#finishWrites(untilMs)
     if (isFinished && prefix !== undefined) await this.#recordFinalStates(prefix, untilMs)
@@ -317,8 +321,8 @@ export class FaultRun {
       if (!ok) return
 
       const recoveredMs = monotonicMs()
-      this.#moments.redundancyBackMs = recoveredMs
-      redundancy.tookMs = recoveredMs - (this.#moments.healedMs ?? recoveredMs)
+      this.#timestamps.redundancyBackMs = recoveredMs
+      redundancy.tookMs = recoveredMs - (this.#timestamps.healedMs ?? recoveredMs)
     } catch (error) {
       if (this.options.signal.aborted) this.#markStopped('interrupted')
       else this.record.notes.push(`checks: ${describeError(error)}`)
@@ -347,9 +351,9 @@ export class FaultRun {
 
   async #saveRecord(): Promise<void> {
     const { record, measurement } = this
-    const toMs = this.#moments.toMs ?? monotonicMs()
-    const fromMs = this.#moments.armedMs ?? this.#moments.plannedMs
-    const untilMs = Math.max(toMs, this.#moments.redundancyBackMs ?? 0)
+    const toMs = this.#timestamps.toMs ?? monotonicMs()
+    const fromMs = this.#timestamps.armedMs ?? this.#timestamps.plannedMs
+    const untilMs = Math.max(toMs, this.#timestamps.redundancyBackMs ?? 0)
 
     await recordHolders(
       record,

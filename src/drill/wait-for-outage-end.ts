@@ -2,7 +2,7 @@ import { monotonicMs, pause } from '../base/clock.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Prediction } from './report/drill-report.js'
 
-/** A request that hangs is reported as failed only two seconds after its start. */
+/** How far back to look for failures. It exceeds the two seconds that a request may hang. */
 const recentWindowMs = 4000
 const pollIntervalMs = 250
 const holdLimitMs = 120_000

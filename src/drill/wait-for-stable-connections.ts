@@ -11,7 +11,7 @@ const minPauseMs = 100
  */
 export const waitForStableConnections = async (
   measurement: Measurement,
-  { brokenMs, forMs, untilMs }: { brokenMs: number; forMs: number; untilMs: number },
+  { brokenMs: injectedMs, forMs, untilMs }: { brokenMs: number; forMs: number; untilMs: number },
   signal: AbortSignal,
 ): Promise<void> => {
   const startMs = monotonicMs()
@@ -20,7 +20,7 @@ export const waitForStableConnections = async (
   while (!signal.aborted && monotonicMs() < deadlineMs) {
     const nowMs = monotonicMs()
     const latestOutages = measurement
-      .series(brokenMs, nowMs)
+      .series(injectedMs, nowMs)
       .filter((series) => series.probe === 'new connection')
       .flatMap((series) => findOutageWindows(series.samples).slice(-1))
 

@@ -1,3 +1,7 @@
+// Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
+// reports the reason. `observed` is set only for a cluster that quorate did not build, so managed
+// clusters meet every condition that reads it.
+
 import {
   apiServerCount,
   type Cluster,
@@ -9,9 +13,6 @@ import {
 } from '../../model/cluster.js'
 import { type Condition, requiresManagedCluster } from '../../model/condition.js'
 import type { ObservedManager } from '../../virtual-ip/faults.js'
-
-// Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
-// reports the reason.
 
 export const always: Condition = { isMet: () => true, unmetReason: '' }
 
@@ -95,7 +96,10 @@ export const withEtcdTools = requiresManagedCluster(
   'it needs etcdctl and the etcd files where quorate installs them',
 )
 
-/** Routers and other machines keep the last announcement of an address for minutes or hours. */
+/**
+ * Routers and other machines cache the last ARP announcement of an address for minutes or hours. So
+ * a fault that announces the virtual IP elsewhere needs balancers that announce it again.
+ */
 export const withAnnouncements = requiresManagedCluster(
   'only the balancers that quorate configures are known to announce their address again',
 )

@@ -1,3 +1,7 @@
+// The types of the fault table (faults/table/). A victim is a machine that a fault is injected
+// into, the holder is the balancer that has the virtual IP, and a probe is a kind of request that
+// the drill sends continuously to measure outages.
+
 import type { KernelVersion } from '../../base/kernel.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Condition } from '../../model/condition.js'
@@ -193,6 +197,7 @@ export interface FaultSpec {
   goneWhen: string
   /** Failure domains that are completely lost while the fault is active. */
   lost: (victims: readonly MachineSpec[], cluster: Cluster) => Domain[]
+  /** Selects the formula for the longest outage that the fault should cause. */
   predicted: PredictionKey
   expects: Expectations
   /** Maximum time from the injection to the proof that the fault is active. Default 20,000. */
@@ -217,6 +222,7 @@ export interface FaultSpec {
    * every supported kernel will do.
    */
   minKernel?: (cluster: Cluster) => KernelVersion | undefined
+  /** The fault is left out of the drill if the cluster does not meet this condition. */
   requires: Condition
   /** Further conditions, which every cluster that quorate manages meets. */
   alsoRequires?: readonly Condition[]

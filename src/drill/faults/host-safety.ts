@@ -1,3 +1,6 @@
+// Decides which faults are safe on existing hosts, which, unlike a lab, may serve real users. A
+// blocker always excludes a fault. A risk excludes it unless the user requests the fault.
+
 import { getTiming } from '../../config/timing.js'
 import {
   balancers,

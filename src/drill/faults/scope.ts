@@ -38,6 +38,7 @@ export const buildDrillScope = (target: ClusterAccess, host?: ClusterAccess): Dr
     })
   }
 
+  // The scope counts as a lab only if both clusters are labs.
   const lab = host.lab && target.lab
   return {
     cluster: {

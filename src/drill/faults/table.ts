@@ -149,8 +149,9 @@ export const chooseFaults = (
     .filter((name) => !faultTable.some((fault) => fault.id === name || fault.category === name))
     .map((name) => problem('unknown-fault', { name }))
 
-  // A lab can afford a real outage as its control, if it has a quorum to lose.
-  const losesQuorum =
+  // One control must cause an outage, to show that the drill detects it. A lab with an etcd quorum
+  // to lose uses `quorum-lost`. Otherwise, `probe-path-cut` disconnects only the drill's clients.
+  const usesQuorumLossControl =
     isLab &&
     controlFaults.some(
       (control) => control.id === 'quorum-lost' && !findUnmetRequirement(control, cluster),
@@ -158,7 +159,7 @@ export const chooseFaults = (
 
   const isSelected = ({ id, category, control }: FaultSpec): boolean => {
     if (only.includes(id)) return true
-    if (id === 'probe-path-cut') return !losesQuorum
+    if (id === 'probe-path-cut') return !usesQuorumLossControl
     if (control) return true
     if (only.length > 0) return only.includes(category)
     return profile === 'full' || quickFaults.includes(id)

@@ -1,3 +1,6 @@
+// Cleans up after a killed drill or a failed revert, for `quorate heal` and the next drill. An open
+// fault is one whose directory is still on a machine, or whose record is still in the lab.
+
 import { describeError } from '../../base/describe-error.js'
 import type { Lab } from '../../lab/lab.js'
 import { guestScript } from '../../machine/guest-script.js'
@@ -51,7 +54,7 @@ export const parseFaultLeftovers = (text: string): FaultLeftovers => {
 }
 
 const commandTimeoutMs = 10_000
-/** Time limit for a revert. An etcd member that is replaced has to copy the store. */
+/** Time limit for a revert. It is long because a replaced etcd member must copy the database. */
 const undoTimeoutMs = 240_000
 
 /** Reverts one fault whose directory is on a machine. */
@@ -107,7 +110,7 @@ const undoOnMachine = async (machine: Machine): Promise<UndoneFault[]> => {
   const leftovers = await findLeftovers(machine)
   for (const { id, title } of leftovers.faults) results.push(await undoFault(machine, id, title))
 
-  // Tables and timers can outlive the directory of their fault.
+  // nftables tables and timers can outlive the directory of their fault, so remove any that remain.
   const { tables, timers, faults } = results.length > 0 ? await findLeftovers(machine) : leftovers
   for (const { family, name } of tables) results.push(await deleteTable(machine, family, name))
 

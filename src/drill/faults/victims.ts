@@ -1,3 +1,6 @@
+// Resolves a fault's target role, such as "etcd leader", to its victims: the machines that the
+// fault is injected into.
+
 import {
   balancers,
   type Cluster,
@@ -29,14 +32,14 @@ const findAllByName = (cluster: Cluster, names: readonly string[]): MachineSpec[
 const findByRole = (
   role: VictimRole,
   cluster: Cluster,
-  roles: Roles,
-  pick: MachinePicker,
+  currentRoles: Roles,
+  pickRandom: MachinePicker,
 ): MachineSpec[] => {
   const members = etcdMachines(cluster)
-  const leader = findByName(cluster, roles.etcdLeader)
-  const followers = members.filter((member) => member.name !== roles.etcdLeader)
-  const servers = findAllByName(cluster, roles.apiServers)
-  const activeServer = findByName(cluster, roles.apiServer)
+  const leader = findByName(cluster, currentRoles.etcdLeader)
+  const followers = members.filter((member) => member.name !== currentRoles.etcdLeader)
+  const servers = findAllByName(cluster, currentRoles.apiServers)
+  const activeServer = findByName(cluster, currentRoles.apiServer)
 
   switch (role) {
     case 'nothing':
@@ -46,29 +49,29 @@ const findByRole = (
     case 'etcd leader':
       return toList(leader)
     case 'etcd follower':
-      return leader ? toList(pick(followers)) : []
+      return leader ? toList(pickRandom(followers)) : []
     case 'etcd leader and a follower':
-      return leader && followers.length > 0 ? [leader, ...toList(pick(followers))] : []
+      return leader && followers.length > 0 ? [leader, ...toList(pickRandom(followers))] : []
     case 'as many etcd members as quorum cannot spare': {
       const victimCount = members.length - quorumSize(members.length) + 1
       return leader ? [leader, ...followers].slice(0, victimCount) : []
     }
     case 'API server behind the endpoint':
     case 'API server with an etcd of its own':
-      return toList(activeServer ?? pick(servers))
+      return toList(activeServer ?? pickRandom(servers))
     case 'another API server': {
       const excludedServer = activeServer ?? servers[0]
-      return toList(pick(servers.filter((server) => server.name !== excludedServer?.name)))
+      return toList(pickRandom(servers.filter((server) => server.name !== excludedServer?.name)))
     }
     case 'controller-manager leader':
-      return toList(findByName(cluster, roles.controllerManager))
+      return toList(findByName(cluster, currentRoles.controllerManager))
     case 'scheduler leader':
-      return toList(findByName(cluster, roles.scheduler))
+      return toList(findByName(cluster, currentRoles.scheduler))
     case 'virtual IP holder':
-      return toList(findByName(cluster, roles.virtualIpHolder))
+      return toList(findByName(cluster, currentRoles.virtualIpHolder))
     case 'virtual IP holder and another balancer': {
-      const holder = findByName(cluster, roles.virtualIpHolder)
-      const other = pick(balancers(cluster).filter((balancer) => balancer !== holder))
+      const holder = findByName(cluster, currentRoles.virtualIpHolder)
+      const other = pickRandom(balancers(cluster).filter((balancer) => balancer !== holder))
       return holder && other ? [holder, other] : []
     }
     case 'every balancer':
@@ -77,21 +80,21 @@ const findByRole = (
       return controlPlanes(cluster)
     case 'machine without the role balancer': {
       const nonBalancers = cluster.machines.filter((machine) => !machine.roles.includes('balancer'))
-      // A machine without an API server causes the most damage, because nothing listens on its port
-      // 6443.
+      // Prefer a machine without an API server: when it takes the virtual IP, it causes the most
+      // damage, because nothing listens on its port 6443.
       const withoutApiServer = nonBalancers.filter(
         (machine) => !machine.roles.includes('control-plane'),
       )
-      return toList(pick(withoutApiServer.length > 0 ? withoutApiServer : nonBalancers))
+      return toList(pickRandom(withoutApiServer.length > 0 ? withoutApiServer : nonBalancers))
     }
     case 'worker':
-      return toList(pick(workers(cluster)))
+      return toList(pickRandom(workers(cluster)))
     case 'every worker':
       return workers(cluster)
     case 'one machine with CoreDNS':
-      return toList(pick(findAllByName(cluster, roles.dns)))
+      return toList(pickRandom(findAllByName(cluster, currentRoles.dns)))
     case 'every machine with CoreDNS':
-      return findAllByName(cluster, [...new Set(roles.dns)])
+      return findAllByName(cluster, [...new Set(currentRoles.dns)])
     case 'every machine':
       return cluster.machines
   }
@@ -105,7 +108,7 @@ const findByRole = (
 export const findVictims = (
   role: VictimRole,
   cluster: Cluster,
-  roles: Roles,
+  currentRoles: Roles,
   random: () => number,
   zoneOrMachine?: string,
 ): Victims => {
@@ -120,12 +123,12 @@ export const findVictims = (
     return { role, machines: toList(findByName(cluster, zoneOrMachine)) }
   }
 
-  const pick: MachinePicker = (candidates) => {
+  const pickRandom: MachinePicker = (candidates) => {
     const index = Math.floor(random() * candidates.length)
     return candidates[Math.min(candidates.length - 1, index)]
   }
 
-  return { role, machines: [...findByRole(role, cluster, roles, pick)] }
+  return { role, machines: [...findByRole(role, cluster, currentRoles, pickRandom)] }
 }
 
 /** Each zone is a failure domain, so zone faults are drilled once for each zone. */

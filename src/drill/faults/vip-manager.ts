@@ -1,3 +1,6 @@
+// Adapts faults to the virtual IP manager, keepalived or Pacemaker. A holder is a balancer that has
+// the virtual IP, and a split is a time with two holders. An exclusive manager never allows one.
+
 import { addressMoveMs, holderDeafMs } from '../../config/outage/virtual-ip.js'
 import { type Cluster, etcdMachines } from '../../model/cluster.js'
 import type { TrafficFault, VipProcessFault } from '../../virtual-ip/faults.js'
@@ -51,13 +54,13 @@ const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
     expects: { ...fault.expects, ...extra },
   })
 
-  const balancersOnEtcd = etcdMachines(cluster).filter(({ roles }) =>
+  const colocatedBalancerCount = etcdMachines(cluster).filter(({ roles }) =>
     roles.includes('balancer'),
   ).length
   if (fault.victim === 'etcd leader and a follower') {
-    return balancersOnEtcd > 1 ? withExpectations({ splitIsTheFault: true }) : fault
+    return colocatedBalancerCount > 1 ? withExpectations({ splitIsTheFault: true }) : fault
   }
-  if (fault.victim !== 'etcd leader' || balancersOnEtcd === 0) return fault
+  if (fault.victim !== 'etcd leader' || colocatedBalancerCount === 0) return fault
 
   const { highMs } = holderDeafMs(cluster)
   return withExpectations(
@@ -92,9 +95,10 @@ export const adaptToVipManager = (fault: FaultSpec, cluster: Cluster): FaultSpec
     ? Math.max(fault.holdMs, highMs + afterMoveMs)
     : fault.holdMs
 
-  // A machine that is off or frozen sends no samples.
+  // A machine that is off or frozen sends no samples, so `oneHolder` could not be verified.
   if (fault.category === 'machine') return { ...fault, holdMs }
 
+  // This manager guarantees at most one holder, so require that even in a partition.
   const { splitIsTheFault: _, ...expects } = fault.expects
   return { ...fault, holdMs, expects: { ...expects, oneHolder: true } }
 }

@@ -25,6 +25,7 @@ export interface CommittedHistory {
   /** All versions, ascending by revision. */
   all: Version[]
   contradictions: Contradiction[]
+  /** How many times a version appeared in a record, including repetitions. */
   observations: number
 }
 
@@ -91,13 +92,13 @@ export const buildCommittedHistory = (history: History): CommittedHistory => {
         if (!item) continue
 
         const existing = byRevision.get(item.revision)
-        // Lists repeat most of their items.
+        // Lists repeat most of their items, so known versions are only counted.
         if (existing?.key === key && existing.value === item.value) observations++
         else addVersion({ key, ...item, source, operation: op })
       }
     } else if (op.revision !== undefined) {
       const value = getResultingValue(op)
-      // A read without a result returns at most the revision of the store.
+      // A read of a missing key has at most the store's revision, which is no version of that key.
       if (!(op.kind === 'read' && value === null)) {
         addVersion({ key: op.key, revision: op.revision, value, source, operation: op })
       }

@@ -64,20 +64,20 @@ export const evaluateHistory = (
 ): Verdict => {
   const startedMs = now()
   const committed = buildCommittedHistory(history)
-  const writers = indexWrites(history.operations)
+  const writesByKey = indexWrites(history.operations)
   const watchers = groupByWatcher(history.watches)
   const { operations } = history
 
   const properties = [
-    checkAcknowledgedWritesPresent(history, writers),
-    checkRefusedWritesAbsent(history, writers),
-    checkWritesAppliedOnce(committed, writers),
-    checkChain(operations, committed, writers),
-    checkRevisionsMonotone(operations, committed, writers),
+    checkAcknowledgedWritesPresent(history, writesByKey),
+    checkRefusedWritesAbsent(history, writesByKey),
+    checkWritesAppliedOnce(committed, writesByKey),
+    checkChain(operations, committed, writesByKey),
+    checkRevisionsMonotone(operations, committed, writesByKey),
     checkOneContentPerRevision(committed),
-    checkReadsFresh(history, committed, writers),
+    checkReadsFresh(history, committed, writesByKey),
     checkWatchOrdered(watchers),
-    checkWatchComplete(watchers, committed, writers),
+    checkWatchComplete(watchers, committed, writesByKey),
     checkRegister(operations, committed, {
       expired: () => now() - startedMs > budgetMs,
       shrinkExpired: () => now() - startedMs > budgetMs * 1.5,

@@ -1,3 +1,7 @@
+// Writes and reads the directory of a recorded drill. It has run.json and a directory per fault,
+// such as faults/001-etcd-leader-kill/, with operations.ndjson, watch.ndjson, hashes.json,
+// timeline.json and a final state per source, such as final-apiserver-cp-1.json.
+
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
@@ -7,12 +11,7 @@ import { problemError } from '../../model/problem.js'
 import { NdjsonWriter, readNdjson } from './ndjson.js'
 import type { FinalState, History, MemberHash, Operation, WatchEvent } from './types.js'
 
-/**
- * A recorded run:
- *   run.json                         quorate version, cluster, start time
- *   faults/001-etcd-leader-kill/     one directory per fault, in order
- *     operations.ndjson  watch.ndjson  final-apiserver-cp-1.json ...  hashes.json  timeline.json
- */
+/** The content of run.json. */
 export interface RunHead {
   v: 1
   /** Version of quorate that recorded the run. */

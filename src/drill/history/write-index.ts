@@ -15,14 +15,14 @@ export type WriteIndex = Map<string, KeyWrites>
  * value.
  */
 export const indexWrites = (operations: readonly Operation[]): WriteIndex => {
-  const writers: WriteIndex = new Map()
+  const writesByKey: WriteIndex = new Map()
   for (const op of operations) {
     if (op.kind === 'read' || op.kind === 'list') continue
 
-    let keyWrites = writers.get(op.key)
+    let keyWrites = writesByKey.get(op.key)
     if (!keyWrites) {
       keyWrites = { byValue: new Map(), deletes: [], acknowledged: [] }
-      writers.set(op.key, keyWrites)
+      writesByKey.set(op.key, keyWrites)
     }
 
     if (op.outcome === 'ok') keyWrites.acknowledged.push(op)
@@ -35,7 +35,7 @@ export const indexWrites = (operations: readonly Operation[]): WriteIndex => {
     }
   }
 
-  return writers
+  return writesByKey
 }
 
 /** Whether a write took effect or may still do so. */

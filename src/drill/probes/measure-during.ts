@@ -1,3 +1,6 @@
+// Measures the outage that clients see during a planned change, such as an upgrade. It uses the
+// drill's load clients, at lower rates and without injecting faults.
+
 import { monotonicMs, pause } from '../../base/clock.js'
 import type { Emit, Load } from '../../model/event.js'
 import type { ApplicationFacts } from '../report/application-report.js'
@@ -53,12 +56,13 @@ export interface MeasuredWork<T> {
   clientOutages: ProbeResult[]
   load: Load
   /**
-   * What the objects of the probed applications showed at the start. Their rows in `clientOutages` are named
-   * by their URLs.
+   * The Services and pods of the probed applications at the start. Their rows in `clientOutages`
+   * are named by their URLs.
    */
   applications: ApplicationFacts[]
   /**
-   * Reason if the measurement ended before the work. `clientOutages` then covers only the time until then.
+   * Reason if the measurement ended before the work. `clientOutages` then covers only the time
+   * until then.
    */
   incomplete?: string
 }
@@ -92,10 +96,10 @@ export const measureDuring = async <T>(
   }: MeasureDuringOptions = {},
 ): Promise<MeasuredWork<T>> => {
   const clients = await startPacedClients(access, { rates, signal })
-  let incomplete: string | undefined
+  let earlyExitReason: string | undefined
   let stopReports: (() => void) | undefined
   void clients.ended.then((reason) => {
-    incomplete = reason
+    earlyExitReason = reason
   })
 
   try {
@@ -121,16 +125,16 @@ export const measureDuring = async <T>(
       .series(fromMs, toMs)
       .map((rawSeries) => withoutDowntime(rawSeries, plannedDowntime))
     const phases = { fromMs, brokenMs: startMs, toMs }
-    const impact = measureClasses(series, phases, { victims: [], budgets: {} }).filter(
+    const clientOutages = measureClasses(series, phases, { victims: [], budgets: {} }).filter(
       ({ probe, total }) => total > 0 || applications.some(({ url }) => url === probe),
     )
 
     return {
       result,
-      clientOutages: impact,
+      clientOutages,
       load: clients.load,
       applications,
-      ...(incomplete === undefined ? {} : { incomplete }),
+      ...(earlyExitReason === undefined ? {} : { incomplete: earlyExitReason }),
     }
   } finally {
     stopReports?.()

@@ -1,3 +1,7 @@
+// Calculates outages and latencies from request results (samples). A series has the samples of one
+// client class, such as "new connection". A sample's time is when its request was due. Void
+// samples, taken while the load client itself had stalled, are ignored.
+
 import type { Percentiles, ProbeResult } from '../report/drill-report.js'
 import { formatSeriesName, type Sample, type Series } from './samples.js'
 
@@ -12,7 +16,7 @@ export interface PhaseTimes {
   toMs: number
 }
 
-/** A disturbance: from the first failure to the first of several successes in a row. */
+/** An outage: from the first failure to the first of several successes in a row. */
 export interface OutageWindow {
   fromMs: number
   /** Due time of the first success after the last failure. Absent = there was none. */
@@ -32,8 +36,8 @@ const withoutVoid = (samples: readonly Sample[]): Sample[] =>
   samples.filter((sample) => sample.void === undefined)
 
 /**
- * Groups failures into disturbances. The samples must be sorted by due time. Failures with fewer
- * than `successesToRecover` successes between them belong to the same disturbance.
+ * Groups failures into outages. The samples must be sorted by due time. Failures with fewer
+ * than `successesToRecover` successes between them belong to the same outage.
  */
 export const findOutageWindows = (samples: readonly Sample[]): OutageWindow[] => {
   const windows: OutageWindow[] = []
@@ -139,7 +143,7 @@ const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSumm
     failed,
     total: validSamples.length,
     ...(first ? { failedShare: failed / Math.max(failed, requestsInOutage) } : {}),
-    // A void sample within an outage changes nothing.
+    // Void samples within an outage do not affect its length, so they are not counted.
     voided: samples.filter((sample) => sample.void && !isInOutage(sample)).length,
     errors: countErrors(validSamples),
     ...(returnedMs === undefined ? {} : { returnedMs }),
@@ -148,7 +152,7 @@ const summarizeOutages = (samples: readonly Sample[], endMs: number): OutageSumm
 
 /**
  * Time at which the effect of the fault itself ends: the revert, or the recovery of a service that
- * was down at that time. If a disturbance starts with requests that were running during the revert,
+ * was down at that time. If an outage starts with requests that were running during the revert,
  * the revert caused it.
  */
 const findFaultEndMs = (

@@ -14,13 +14,13 @@ export interface MeasurementSink {
 /** The running measurement: all clients, and the holders of leases and addresses over time. */
 export interface Measurement {
   readonly load: Load
-  /** Absent without probes. `series` includes their requests. */
+  /** Set if the user's applications are probed (`--probe`). `series` includes their requests. */
   readonly applications?: Pick<Applications, 'requireReady'>
-  /** Starts a new set of keys. Resolves with their prefix. */
+  /** Starts reading and writing a fresh set of ConfigMaps. Resolves with their name prefix. */
   beginSet(set: string): Promise<{ prefix: string }>
   /**
-   * Ends the operations. Resolves with the watches that did not receive all events, although they
-   * had this long to open.
+   * Stops reading and writing the set. Resolves with the names of the watchers that missed events.
+   * A disconnected watcher gets `openWithinMs` to reconnect.
    */
   endSet(openWithinMs: number): Promise<string[]>
   /** Cuts or restores the route from the clients outside the cluster to the endpoint. */
@@ -30,10 +30,11 @@ export interface Measurement {
    * that is not in this list.
    */
   avoid?(machines: readonly string[]): void
+  /** The results of the requests that were due in this period, by kind of client. */
   series(fromMs: number, toMs: number): Series[]
   /**
-   * `unseen`: when a machine may have had the virtual IP unnoticed. The period since its last
-   * report ends now.
+   * Which machine had which role when. `owners` are the virtual IP holders. `unseen` are sampling
+   * gaps, in which a machine may have had it unnoticed, including the time since its last report.
    */
   intervals(): {
     owners: Interval[]
@@ -43,7 +44,7 @@ export interface Measurement {
   roles(): Promise<Roles>
   /** Deletes records before this time. */
   forget(beforeMs: number): void
-  /** Sources that cannot be observed now. */
+  /** Describes the samplers that deliver no data now, such as "addresses of lb-1". */
   blind(): string[]
   /** Resolves with the reason when the measurement has ended. */
   readonly ended: Promise<string>

@@ -1,3 +1,5 @@
+// Manages the temporary Kubernetes namespace that the drill's load clients write to.
+
 import { hostname } from 'node:os'
 import { describeError } from '../../base/describe-error.js'
 import { isRunning } from '../../base/is-running.js'

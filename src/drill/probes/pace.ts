@@ -1,3 +1,6 @@
+// Calibrates the drill's load, so that measuring does not itself cause outages. The pace is the
+// fraction of the full request rates, from 0.1 to 1.
+
 import type { Load } from '../../model/event.js'
 import type { Rates } from './clients/protocol.js'
 
@@ -18,7 +21,7 @@ export interface Pace extends Pick<Load, 'limitedBy'> {
 }
 
 export const minPace = 0.1
-/** Out of a quarter of the CPU time, this leaves the rest for the drill's checks and faults. */
+/** quorate should use at most 25% of the CPU time. This leaves 10% for checks and faults. */
 const maxOwnCpuShare = 0.15
 /** Leaves CPU time for the components that restart after a fault. */
 const maxTotalCpuShare = 0.65

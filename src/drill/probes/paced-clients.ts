@@ -1,3 +1,7 @@
+// Starts all load clients and calibrates their pace: the fraction of the full request rates that
+// this computer and the cluster can sustain. A set, from `beginSet` to `endSet`, is one measured
+// period, such as a fault, with its own ConfigMaps.
+
 import { monotonicMs, pause } from '../../base/clock.js'
 import { readCpuTimes, readProcessCpuMs } from '../../base/cpu-time.js'
 import type { Load } from '../../model/event.js'
@@ -27,9 +31,7 @@ export interface PacedClients
   listUnresponsive: InClusterSampler['listUnresponsive']
 }
 
-/**
- * Opening connections and starting processes after a change of the pace is not part of its cost.
- */
+/** Not measured after a pace change, because connections and processes are still starting. */
 const warmUpMs = 400
 const paceTestMs = 1200
 /** These classes wait for a controller, so their duration says nothing about the load. */
@@ -116,17 +118,17 @@ export const startPacedClients = async (
     },
   )
 
-  const reach = await checkNodeReachability(access)
-  for (const note of reach?.notes ?? []) options.onProblem?.(note)
+  const nodeReachability = await checkNodeReachability(access)
+  for (const note of nodeReachability?.notes ?? []) options.onProblem?.(note)
 
-  let podClients = startPodClients(access, minPace, reach)
+  let podClients = startPodClients(access, minPace, nodeReachability)
 
   const setPace = async (pace: number): Promise<void> => {
     await client.setRates(scaleRates(rates, pace))
     if (podClients.pace === pace) return
 
     podClients.stop()
-    podClients = startPodClients(access, pace, reach)
+    podClients = startPodClients(access, pace, nodeReachability)
   }
 
   const stop = async (): Promise<void> => {

@@ -1,3 +1,5 @@
+// Keeps running totals of requests, failures and the longest outage for the live progress display.
+
 import { monotonicMs } from '../../base/clock.js'
 import type { ClientStats, Emit } from '../../model/event.js'
 import { getLatencyPercentiles, withOneRetry } from './measure.js'
@@ -6,15 +8,15 @@ import type { Sample, Series } from './samples.js'
 
 const reportIntervalMs = 2000
 /**
- * A sample has the time when its request was due, but arrives when it has ended. No request and
- * retry take this long.
+ * How far each report looks back. A sample is timestamped when its request was due, but arrives
+ * when it has ended. No request and its retry take this long.
  */
 const maxSampleDelayMs = 15_000
 /** Until a run of failures is this old, a slow success can still arrive and split it. */
 const settleTimeMs = 8000
 
 interface Tally {
-  figures: ClientStats
+  stats: ClientStats
   /** Due times of the samples that were counted in the last round. */
   counted: Set<number>
   /** The longest run of failures that cannot become shorter. */
@@ -34,12 +36,12 @@ const selectReportedSeries = (series: Series): Series[] => {
 
 /** Adds the samples that were not counted yet, and returns them. */
 const updateTally = (tally: Tally, series: Series, nowMs: number): Sample[] => {
-  const { figures, counted, failingSinceMs } = tally
+  const { stats, counted, failingSinceMs } = tally
   const samples = series.samples.filter((sample) => !sample.void).sort((a, b) => a.atMs - b.atMs)
   const newSamples = samples.filter((sample) => !counted.has(sample.atMs))
 
-  figures.requests += newSamples.length
-  figures.failed += newSamples.filter(({ ok }) => !ok).length
+  stats.requests += newSamples.length
+  stats.failed += newSamples.filter(({ ok }) => !ok).length
   tally.counted = new Set(samples.map((sample) => sample.atMs))
 
   // A timeout arrives after the successes that followed it, so each round looks at all recent
@@ -48,17 +50,17 @@ const updateTally = (tally: Tally, series: Series, nowMs: number): Sample[] => {
     failingSinceMs !== undefined && failingSinceMs < (samples[0]?.atMs ?? 0)
       ? failingSinceMs
       : undefined
-  figures.longestMs = tally.settledLongestMs
+  stats.longestMs = tally.settledLongestMs
 
   for (const { atMs, ok } of samples) {
     sinceMs = ok ? undefined : (sinceMs ?? atMs)
     if (sinceMs !== undefined) {
       const outageMs = Math.round(atMs - sinceMs + series.intervalMs)
-      figures.longestMs = Math.max(figures.longestMs, outageMs)
+      stats.longestMs = Math.max(stats.longestMs, outageMs)
     }
 
     if (atMs < nowMs - settleTimeMs) {
-      tally.settledLongestMs = figures.longestMs
+      tally.settledLongestMs = stats.longestMs
       tally.failingSinceMs = sinceMs
     }
   }
@@ -87,7 +89,7 @@ export const reportSamples = (
     for (const series of reportedSeries) {
       const name = series.probe
       const tally = tallies.get(name) ?? {
-        figures: { name, requests: 0, failed: 0, longestMs: 0 },
+        stats: { name, requests: 0, failed: 0, longestMs: 0 },
         counted: new Set(),
         settledLongestMs: 0,
       }
@@ -101,8 +103,8 @@ export const reportSamples = (
     emit({
       type: 'clients.sampled',
       clients: [...tallies.values()]
-        .filter(({ figures }) => figures.requests > 0)
-        .map(({ figures }) => ({ ...figures })),
+        .filter(({ stats }) => stats.requests > 0)
+        .map(({ stats }) => ({ ...stats })),
       recent: {
         requests: recentSamples.length,
         failed: recentSamples.filter(({ ok }) => !ok).length,

@@ -51,7 +51,7 @@ export interface Series {
   ownDelayMs: number
 }
 
-/** A state of one machine or role from one time to another. */
+/** A period on the timeline. `label` is usually the machine that had a role during it. */
 export interface Interval {
   fromMs: number
   toMs: number

@@ -25,12 +25,14 @@ export interface Relay {
 }
 
 /**
- * Workers come first: most faults spare them, and they reach the endpoint over the network, as
- * other clients do.
+ * Lists the machines through which the endpoint can be dialed, best first. Workers come first: most
+ * faults spare them, and they reach the endpoint over the network, as other clients do.
  */
 const listGateways = (cluster: Cluster): string[] => {
+  const balancerPenalty = 2
   const getRank = ({ roles }: MachineSpec): number =>
-    roles.filter((role) => role !== 'worker').length + (roles.includes('balancer') ? 2 : 0)
+    roles.filter((role) => role !== 'worker').length +
+    (roles.includes('balancer') ? balancerPenalty : 0)
 
   return withLogins(cluster)
     .machines.filter(({ roles }) => roles.length > 0)

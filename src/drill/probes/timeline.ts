@@ -1,9 +1,10 @@
+// Builds the data for a fault's timeline chart. A lane is one row, such as a client class or a
+// balancer's possession of the virtual IP, and its segments are the bars in that row.
+
 import type { Lane, LaneGroup, Segment, Timeline } from '../report/drill-report.js'
 import { formatSeriesName, type Interval, type Sample, type Series } from './samples.js'
 
-/**
- * A response slower than this is a disturbance (Kubernetes SLO: 1 s at p99 for single objects).
- */
+/** A slower response is drawn as degraded (Kubernetes SLO: 1 s at p99 for single objects). */
 const slowMs = 1000
 
 const classifySample = (sample: Sample): Segment['kind'] => {
@@ -121,23 +122,23 @@ export const measureOwnership = (
   toMs: number,
 ): { gapMs: number; splitMs: number } => {
   // The times at which the number of holders changes.
-  const edges: { atMs: number; step: number }[] = []
+  const edges: { atMs: number; delta: number }[] = []
   for (const owner of owners) {
     const startMs = Math.max(fromMs, owner.fromMs)
     const endMs = Math.min(toMs, owner.toMs)
-    if (endMs > startMs) edges.push({ atMs: startMs, step: 1 }, { atMs: endMs, step: -1 })
+    if (endMs > startMs) edges.push({ atMs: startMs, delta: 1 }, { atMs: endMs, delta: -1 })
   }
-  edges.sort((a, b) => a.atMs - b.atMs || b.step - a.step)
+  edges.sort((a, b) => a.atMs - b.atMs || b.delta - a.delta)
 
   let atMs = fromMs
-  let holders = 0
+  let holderCount = 0
   let gapMs = 0
   let splitMs = 0
-  for (const edge of [...edges, { atMs: toMs, step: 0 }]) {
+  for (const edge of [...edges, { atMs: toMs, delta: 0 }]) {
     const spanMs = edge.atMs - atMs
-    if (holders === 0) gapMs += spanMs
-    if (holders > 1) splitMs += spanMs
-    holders += edge.step
+    if (holderCount === 0) gapMs += spanMs
+    if (holderCount > 1) splitMs += spanMs
+    holderCount += edge.delta
     atMs = edge.atMs
   }
 

@@ -1,3 +1,6 @@
+// Explains why an application given with `--probe` failed, or could fail, from the placement,
+// volumes and readiness probes of its pods. Each cause has its message in `says`.
+
 import type { ApplicationFacts, Cause, Replica } from './application-report.js'
 import { joinWithAnd } from './format.js'
 
@@ -106,8 +109,10 @@ export const findOutageCauses = (facts: ApplicationFacts, victims: readonly stri
     kind: 'replica-lost',
     says: `${lostReplicas.length} of ${replicas.length} replicas ran on ${lostMachines}, and a Service uses the pods of an unreachable node until the node is not ready`,
   }
-  const [placement = replicaLoss] =
+  // If all replicas were lost, their placement is the better explanation.
+  const placementCauses =
     lostReplicas.length === replicas.length ? findPlacementCauses(replicas) : []
+  const mainCause = placementCauses[0] ?? replicaLoss
 
-  return [placement, ...findVolumeCauses(lostReplicas), ...findReadinessCauses(replicas)]
+  return [mainCause, ...findVolumeCauses(lostReplicas), ...findReadinessCauses(replicas)]
 }

@@ -7,7 +7,7 @@ export interface Replica {
   machine?: string
   zone?: string
   ready: boolean
-  /** As kubectl shows it: `StartedCommand`, `ImagePullBackOff`. */
+  /** As kubectl shows it: `Running`, `ImagePullBackOff`. */
   state: string
   hasReadinessProbe: boolean
   /** Name of a PersistentVolume that exists only on its machine. */

@@ -1,3 +1,7 @@
+// Decides whether the user's applications (`--probe`) survived each fault, and the whole drill. The
+// `must-hold` control is a run without a fault: an application that fails there cannot be
+// evaluated.
+
 import { dependsOnMachines, findOutageCauses, findWeaknesses } from './application-causes.js'
 import type {
   ApplicationFacts,

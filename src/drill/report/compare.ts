@@ -1,10 +1,13 @@
+// Compares the outages of two drills fault by fault, and tells real changes from random variation.
+
 import type { Comparison, ComparisonRow } from './comparison.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
 import { formatMs, median, plural } from './format.js'
 import { getPrimaryProbe } from './verdict.js'
 
-interface Series {
+interface OutageStats {
   probe: string
+  /** The outage of each repetition, from the first to the last failed request. */
   spans: number[]
   medianMs: number
   /** Half of the range of the repetitions. 0 with a single run. */
@@ -12,7 +15,7 @@ interface Series {
   uncertaintyMs: number
 }
 
-const buildSeries = (fault: FaultReport): Series | undefined => {
+const calculateOutageStats = (fault: FaultReport): OutageStats | undefined => {
   const probe = getPrimaryProbe(fault)
   if (!probe || fault.verdict === 'not-evaluated') return undefined
 
@@ -39,9 +42,9 @@ const buildSeries = (fault: FaultReport): Series | undefined => {
  * of both measurements. The spread of a single run is unknown, so half of its own value is used
  * (the duration of an election is random within a factor of two).
  */
-const estimateNoiseMs = (current: Series, previous: Series): number => {
-  const getSpread = (series: Series): number =>
-    series.spans.length > 1 ? series.spreadMs : series.medianMs / 2
+const estimateNoiseMs = (current: OutageStats, previous: OutageStats): number => {
+  const getSpread = (stats: OutageStats): number =>
+    stats.spans.length > 1 ? stats.spreadMs : stats.medianMs / 2
   return (
     Math.hypot(getSpread(current), getSpread(previous)) +
     current.uncertaintyMs +
@@ -54,13 +57,13 @@ const verdictRank: Record<FaultReport['verdict'], number> = { fail: 0, 'not-eval
 type Change = Pick<ComparisonRow, 'change' | 'because'>
 
 /** Returns undefined if a median is within the measurement uncertainty. */
-const calculateRatio = (current: Series, previous: Series): number | undefined => {
+const calculateRatio = (current: OutageStats, previous: OutageStats): number | undefined => {
   const floorMs = Math.max(current.uncertaintyMs, previous.uncertaintyMs)
   const areMeasurable = current.medianMs > floorMs && previous.medianMs > floorMs
   return areMeasurable ? previous.medianMs / current.medianMs : undefined
 }
 
-const compareMedians = (current: Series, previous: Series, noiseMs: number): Change => {
+const compareMedians = (current: OutageStats, previous: OutageStats, noiseMs: number): Change => {
   const differenceMs = Math.abs(current.medianMs - previous.medianMs)
   const noiseAndRuns = `${formatMs(noiseMs)}; ${plural(current.spans.length, 'run')} against ${previous.spans.length}`
   if (differenceMs <= noiseMs) {
@@ -83,25 +86,25 @@ const compareFault = (
   const fault = current ?? previous
   if (!fault) return undefined
 
-  const currentSeries = current && buildSeries(current)
-  const previousSeries = previous && buildSeries(previous)
+  const currentStats = current && calculateOutageStats(current)
+  const previousStats = previous && calculateOutageStats(previous)
   const common = {
     fault: fault.id,
     title: fault.title,
-    probe: currentSeries?.probe ?? previousSeries?.probe ?? fault.predicted.probe,
-    ...(currentSeries ? { nowMs: currentSeries.medianMs } : {}),
-    ...(previousSeries ? { thenMs: previousSeries.medianMs } : {}),
-    nowRuns: currentSeries?.spans.length ?? 0,
-    thenRuns: previousSeries?.spans.length ?? 0,
+    probe: currentStats?.probe ?? previousStats?.probe ?? fault.predicted.probe,
+    ...(currentStats ? { nowMs: currentStats.medianMs } : {}),
+    ...(previousStats ? { thenMs: previousStats.medianMs } : {}),
+    nowRuns: currentStats?.spans.length ?? 0,
+    thenRuns: previousStats?.spans.length ?? 0,
   }
 
   if (!previous) return { ...common, change: 'new', because: 'not drilled then' }
   if (!current) return { ...common, change: 'gone', because: 'not drilled now' }
 
   const verdicts = `${previous.verdict} then, ${current.verdict} now`
-  const comparable = currentSeries && previousSeries && currentSeries.probe === previousSeries.probe
-  const noiseMs = comparable ? estimateNoiseMs(currentSeries, previousSeries) : undefined
-  const ratio = comparable ? calculateRatio(currentSeries, previousSeries) : undefined
+  const comparable = currentStats && previousStats && currentStats.probe === previousStats.probe
+  const noiseMs = comparable ? estimateNoiseMs(currentStats, previousStats) : undefined
+  const ratio = comparable ? calculateRatio(currentStats, previousStats) : undefined
 
   const measured = {
     ...common,
@@ -124,13 +127,13 @@ const compareFault = (
       ...measured,
       change: 'same',
       because:
-        currentSeries && previousSeries
+        currentStats && previousStats
           ? 'measured on different classes of client'
           : `not measured, ${verdicts}`,
     }
   }
 
-  return { ...measured, ...compareMedians(currentSeries, previousSeries, noiseMs) }
+  return { ...measured, ...compareMedians(currentStats, previousStats, noiseMs) }
 }
 
 const listSetupDifferences = (current: DrillReport, previous: DrillReport): string[] => {

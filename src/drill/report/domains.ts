@@ -1,3 +1,6 @@
+// Derives a verdict for each failure domain (machine, zone or component) from the faults that took
+// it down. Controls test the drill itself: `must-hold` is the run without a fault.
+
 import type { ClusterSummary, Domain, DomainReport, FaultReport, Reason } from './drill-report.js'
 import { evaluateControls } from './verdict.js'
 

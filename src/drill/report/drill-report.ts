@@ -193,9 +193,13 @@ export interface Percentiles {
 /** When each phase of a fault happened, on the timeline's clock. Absent if it did not. */
 export interface FaultTimes {
   plannedMs: number
+  /** The timer that reverts the fault automatically was started. */
   armedMs?: number
+  /** The fault took effect. */
   effectiveMs?: number
+  /** The revert started. */
   healedMs?: number
+  /** The health checks passed again. */
   redundancyBackMs?: number
 }
 
@@ -205,11 +209,14 @@ export interface Proof {
   says: string
 }
 
+/** The cluster's recovery after the revert. */
 export interface Redundancy {
+  /** Whether the health checks passed again. */
   back: boolean
   /** Time from the revert until all checks pass. */
   tookMs?: number
   limitMs?: number
+  /** The last results of the health checks. `claim` is the statement that a check verifies. */
   claims: { id: string; claim: string; verdict: 'True' | 'False' | 'Unknown'; evidence: string }[]
 }
 
@@ -225,11 +232,16 @@ export type ReasonKind =
   | 'safety-unknown'
   | 'virtual-ip-split'
   | 'virtual-ip-unknown'
+  /** A balancer kept the virtual IP without a majority. */
   | 'virtual-ip-kept'
+  /** The virtual IP moved or vanished although it had to stay. */
   | 'virtual-ip-left'
   | 'redundancy-not-back'
+  /** A deliberate outage was not measured. */
   | 'control-missed'
+  /** Requests failed without a fault. */
   | 'control-disturbed'
+  /** The health check that should detect the fault did not fail. */
   | 'claim-not-seen'
   | 'too-few-samples'
   | 'repeat-failed'

@@ -11,8 +11,8 @@ const severity: Record<ApplicationResult['verdict'], number> = {
 }
 
 /**
- * Each run chooses its own victim, so an application may have failed in a run other than the one
- * that the report shows.
+ * Finds an application's worst result in all runs. Each run chooses its own victim, so an
+ * application may have failed in a run other than the one that the report shows.
  */
 const findWorstResult = (
   representative: ApplicationResult,

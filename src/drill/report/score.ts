@@ -1,3 +1,7 @@
+// Calculates the drill's availability score, from 0 to 100. Each fault and health check is a
+// weighted finding. Failure domains whose loss was not shown to be survivable cap the score.
+// Controls are the runs that test the drill itself, with no fault or with a deliberate outage.
+
 import type { CheckResult } from '../../model/check.js'
 import type { DomainReport, FaultReport } from './drill-report.js'
 import { joinWithAnd } from './format.js'
@@ -72,13 +76,10 @@ const getCurrentEvidence = (finding: Finding, now: number, maxAgeDays: number): 
 
 const getEarnedWeight = (finding: Finding): number => {
   if (finding.verdict !== 'True') return 0
-  return (
-    finding.weight *
-    Math.min(
-      1,
-      evidenceFactors[finding.evidence] / evidenceFactors[finding.attainable ?? 'drilled'],
-    )
-  )
+
+  const evidenceRatio =
+    evidenceFactors[finding.evidence] / evidenceFactors[finding.attainable ?? 'drilled']
+  return finding.weight * Math.min(1, evidenceRatio)
 }
 
 const explainDeduction = (
@@ -114,7 +115,7 @@ export const calculateScore = (
   options: ScoreOptions,
 ): Score => {
   const { now, maxAgeDays = 30, controls } = options
-  const because: string[] = []
+  const deductions: string[] = []
   const agedFindings = findings.map((finding) => ({
     ...finding,
     evidence: getCurrentEvidence(finding, now, maxAgeDays),
@@ -131,7 +132,7 @@ export const calculateScore = (
 
   const lowerCap = (maximum: number, reason: string): void => {
     cap = Math.min(cap, maximum)
-    because.push(`at most ${maximum}: ${reason}`)
+    deductions.push(`at most ${maximum}: ${reason}`)
   }
 
   if (disproved.length > 0) {
@@ -161,14 +162,14 @@ export const calculateScore = (
   for (const finding of agedFindings) {
     const points = ((finding.weight - getEarnedWeight(finding)) / totalWeight) * 100
     if (points > 0) {
-      because.push(
+      deductions.push(
         `${points.toFixed(1)} missing for ${finding.id}: ${explainDeduction(finding, maxAgeDays)}`,
       )
     }
   }
 
-  if (findings.length === 0) because.push('there are no findings')
-  return { value: Math.min(cap, share), cap, share, because, findings: agedFindings }
+  if (findings.length === 0) deductions.push('there are no findings')
+  return { value: Math.min(cap, share), cap, share, because: deductions, findings: agedFindings }
 }
 
 const suggestNextStep = ({ id, verdict, explainedBy = [] }: FaultReport): string => {

@@ -4,6 +4,7 @@ import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './dril
 import { formatInteger, formatMs, joinWithAnd, plural, toMidSentence } from './format.js'
 import { evaluateControls, getPrimaryProbe } from './verdict.js'
 
+/** `open` means inconclusive, here and in the counts of `Summary`. */
 export type Tone = 'good' | 'bad' | 'open'
 
 /** The overall result of a drill, shown at the top of every report format. */
@@ -68,7 +69,10 @@ const describeControlFailure = (faults: readonly FaultReport[]): string => {
     : 'the control with a real outage failed, so the measurements are not reliable'
 }
 
-/** Faults choose their victims by role, so even a full drill may never hit a particular machine. */
+/**
+ * Describes what the drill did not test, and suggests a command for it. Faults choose their victims
+ * by role, so even a full drill may miss a machine. Then it suggests rebooting that machine.
+ */
 const describeUntried = ({ domains, untried, cluster }: DrillReport): Summary['untried'] => {
   const untestedDomains = domains.filter(({ faults }) => faults.length === 0)
   const untriedCount = untried?.faults.length ?? 0
@@ -92,6 +96,7 @@ const describeUntried = ({ domains, untried, cluster }: DrillReport): Summary['u
   return { what: parts.join('; '), command }
 }
 
+/** Chooses the headline of the report. The first case that applies wins. */
 const buildConclusion = (
   report: DrillReport,
   faults: Summary['faults'],

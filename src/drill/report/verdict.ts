@@ -1,3 +1,7 @@
+// Decides whether the cluster passed a fault. Each `check*` function returns the reasons against a
+// pass. A probe is one class of client, and a split is a time with two virtual IP holders. Controls
+// test the drill itself: `must-hold` injects nothing, and `must-fail` causes a real outage.
+
 import type { DrillReport, FaultReport, ProbeResult, Reason, ReasonKind } from './drill-report.js'
 import { formatMs, plural } from './format.js'
 
@@ -70,7 +74,7 @@ const countFailurePeriods = (
   return periods || Number.POSITIVE_INFINITY
 }
 
-/** Like every `check*` function here, returns the reasons why the fault does not pass. */
+/** Checks that the service recovered, and that the outage stayed within the prediction. */
 const checkOutage = (fault: UnevaluatedFault, primary: ProbeResult): Reason[] => {
   const { worstMs, seriousMs, repeats, outages = 1 } = fault.predicted
   const periods =

@@ -44,7 +44,7 @@ const renderScripts = (mechanism: Mechanism, context: FaultContext): Record<stri
   }
 }
 
-/** The files that a fault keeps on a machine while it is open. */
+/** The files that a fault keeps on a machine until it has been reverted. */
 export interface FaultFiles {
   files: FileSpec[]
   /** Whether the fault has a `prepare` action. */

@@ -1,3 +1,6 @@
+// A lab machine that is frozen or powered off cannot revert its own fault. Such faults are recorded
+// on this computer, so that the watchdog or `quorate heal` can revert them if the drill is killed.
+
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../../../base/atomic-file.js'

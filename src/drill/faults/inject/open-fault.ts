@@ -1,3 +1,6 @@
+// Chooses the injectors for a fault's mechanism and drives them on all victims through one handle.
+// A fault is "open" from its preparation until its revert is verified.
+
 import { monotonicMs } from '../../../base/clock.js'
 import type { Lab } from '../../../lab/lab.js'
 import type { MachineSpec } from '../../../model/cluster.js'

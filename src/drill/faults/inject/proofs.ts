@@ -1,10 +1,13 @@
+// A proof is an observation that a fault has taken effect, or has been reverted. `proven` is the
+// result, and `says` describes what was observed.
+
 import { monotonicMs } from '../../../base/clock.js'
 import { describeError } from '../../../base/describe-error.js'
 import { until } from '../../../base/until.js'
 import type { Proof } from '../../report/drill-report.js'
 import type { TimedProof } from '../active-fault.js'
 
-const everyMs = 100
+const pollIntervalMs = 100
 
 /**
  * Polls until `query` returns a proof. After the timeout, returns the last result instead. A failed
@@ -29,7 +32,11 @@ export const waitForProof = async (
     return lastProof.proven ? lastProof : undefined
   }
 
-  return await until({ everyMs, withinMs: timeoutMs, signal }, poll, () => lastProof)
+  return await until(
+    { everyMs: pollIntervalMs, withinMs: timeoutMs, signal },
+    poll,
+    () => lastProof,
+  )
 }
 
 type MachineProof = TimedProof & { name: string }

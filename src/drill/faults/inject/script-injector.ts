@@ -14,9 +14,9 @@ import {
   renderFaultCleanupScript,
 } from './undo-timer.js'
 
-/** Time limit for the preparation, which may restart etcd. It has its own timer. */
+/** Time limit for the preparation, which may restart etcd. */
 const prepareTimeoutMs = 180_000
-/** Time limit for the revert. An etcd member that is replaced has to copy the store. */
+/** Time limit for the revert. It is long because a replaced etcd member must copy the database. */
 const undoTimeoutMs = 200_000
 const queryTimeoutMs = 15_000
 
@@ -43,7 +43,7 @@ export interface FaultInjectorOptions {
  */
 export const createScriptInjector = (
   machine: Machine,
-  { files, prepares }: FaultFiles,
+  { files, prepares: hasPrepareAction }: FaultFiles,
   { id, title, undoAfterMs, signal }: FaultInjectorOptions,
 ): FaultInjector => {
   const abortOptions = signal ? { signal } : {}
@@ -89,13 +89,15 @@ export const createScriptInjector = (
     prepare: async () => {
       await machine.write(files)
 
-      if (prepares) {
+      // A separate revert timer covers the preparation. It is stopped only after the fault's timer
+      // has started, so the machine recovers whenever quorate is killed.
+      if (hasPrepareAction) {
         await runPreparation(renderArmPreparationScript(id, prepareTimeoutMs + undoAfterMs))
         await runPreparation(renderAction('prepare'), prepareTimeoutMs)
       }
 
       await runPreparation(renderArmScript(id, undoAfterMs))
-      if (prepares) await runPreparation(renderDisarmPreparationScript(id))
+      if (hasPrepareAction) await runPreparation(renderDisarmPreparationScript(id))
     },
     inject: () => runScript('fault-injection-failed', renderAction('inject'), 60_000),
     awaitEffect: (deadlineMs) =>

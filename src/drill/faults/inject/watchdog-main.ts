@@ -1,13 +1,12 @@
+// The watchdog process for a fault that powers off, freezes or reboots lab machines. It reverts the
+// fault at its deadline, even if quorate was killed, and exits when the fault's record is removed.
+// Its argument is the path of that record. It prints `ready` when it is active.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openLab } from '../../../lab/lab.js'
 import { readRecord } from './lab-fault-record.js'
 import { revertRecordedFault } from './revert-lab-fault.js'
 
-/**
- * The watchdog of one fault that acts from outside the machine. It reverts the fault at its
- * deadline, even if quorate was killed, and exits when the fault's record is removed. Argument:
- * path of the record. Prints `ready` when it is active.
- */
 const [path = ''] = process.argv.slice(2)
 const pollIntervalMs = 250
 const maxAttempts = 20

@@ -22,6 +22,7 @@ const scriptByAction = {
   stop: 'stop-unit',
 } as const
 
+/** Builds the faults for the processes of a virtual IP manager: keepalived or Pacemaker. */
 const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
   manager.faults.processes.map((fault) => {
     const { id, title, description, predicted, how: action, component, program, unit } = fault
@@ -40,7 +41,7 @@ const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
           { program, unit, namespace: '' },
           observedAs && observed?.machines[name]?.[observedAs],
         ),
-      // Stopping a unit also stops the units that depend on it.
+      // Stopping a unit also stops the units that depend on it, so the revert must start those too.
       parameters: () => ({
         later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' '),
       }),

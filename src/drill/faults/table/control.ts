@@ -63,8 +63,8 @@ export const controlFaults: readonly FaultSpec[] = [
     goneWhen: 'none of them is in state T',
     lost: losesNothing,
     predicted: 'unbounded',
-    // Writes certainly fail. With node-local proxies, new connections succeed, because they
-    // transfer no data.
+    // Measure writes, which certainly fail. The default probe would miss the outage: connections to
+    // node-local proxies still succeed, because they transfer no data.
     expects: { headline: 'writes' },
     holdMs: 8000,
     settleMs: 3000,

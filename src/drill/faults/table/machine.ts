@@ -1,3 +1,6 @@
+// Whole-machine faults. `FaultSpec` (../fault.ts) documents the fields. The holder is the balancer
+// that has the virtual IP.
+
 import {
   always,
   withEtcdMajority,

@@ -1,3 +1,7 @@
+// Network faults. `FaultSpec` (../fault.ts) documents the fields. The holder is the balancer that
+// has the virtual IP. In fault ids, a "deaf" machine receives nothing and a "mute" one sends
+// nothing.
+
 import {
   type Cluster,
   getTopology,
@@ -70,6 +74,7 @@ const victimByPartition = {
   all: 'every balancer',
 } as const
 
+/** Builds the faults that drop keepalived's or Pacemaker's own packets between the balancers. */
 const buildManagerTrafficFaults = (manager: VirtualIpManager): FaultSpec[] =>
   manager.faults.traffic.map((partition) => {
     const { id, title, description, predicted, between, packets } = partition
@@ -248,10 +253,11 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: losesNothing,
     predicted: 'nothing',
     // With node-local balancers, new connections reach the proxy on the same node, which is cut off
-    // from the API servers.
+    // from the API servers. So the outage is measured with writes instead.
     expects: { headline: 'writes', also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withWorkers,
   }),
+  // This fault drops no packets. It reuses the defaults of a packet fault with another mechanism.
   {
     ...definePacketFault({
       id: 'rogue-virtual-ip',
@@ -289,7 +295,8 @@ export const networkFaults: readonly FaultSpec[] = [
       'Port 53 outside the pod and Service subnets. The cluster uses addresses, so the API, pods and the names of Services must keep working.',
     victim: 'every machine',
     drop: ({ cluster, id }) => {
-      // The drill of a hosted control plane includes the machines of its host cluster.
+      // The drill of a hosted control plane includes the machines of its host cluster, so exempt
+      // the subnets of both.
       const clusters = cluster.hosted ? [cluster, cluster.hosted.host] : [cluster]
       const subnets = clusters.flatMap(({ network }) => [network.podSubnet, network.serviceSubnet])
       const externalMatch = subnets.map((subnet) => `ip daddr != ${subnet}`).join(' ')

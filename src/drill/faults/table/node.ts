@@ -1,3 +1,6 @@
+// Faults on nodes. They must not interrupt the API (`predicted: 'nothing'`). `expects.also` limits
+// the outages of other probes in the same way. `FaultSpec` (../fault.ts) documents the fields.
+
 import { compareVersions } from '../../../config/version-change.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { Condition } from '../../../model/condition.js'
@@ -15,6 +18,7 @@ const withKubeProxy: Condition = {
   unmetReason: 'the cluster has no workers, or kube-proxy is not enabled',
 }
 
+/** True for a cluster that quorate only observes, or took over with parts left as they were. */
 const hasUserInstalledNodes = ({ observed, machines }: Cluster): boolean =>
   Boolean(observed) || machines.some(({ keep }) => keep)
 

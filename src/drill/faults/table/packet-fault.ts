@@ -46,8 +46,8 @@ export const definePacketFault = ({ drop, ...rest }: PacketFaultDefinition): Fau
       const { incoming = [], outgoing = [], loopback = [], lookup = '' } = drop(context)
       const { id, machine } = context
 
-      // If SSH uses a separate address, a router may forward the configured port to a different
-      // one.
+      // The script exempts SSH. If SSH uses a separate address, a router may forward the configured
+      // port to a different one, so that port is not passed on.
       const sshPort = machine.ssh?.address === undefined ? machine.ssh?.port : undefined
 
       return {

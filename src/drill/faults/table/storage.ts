@@ -7,8 +7,8 @@ import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
 const quotaHeadroomBytes = 2 * 1024 * 1024
 
 /**
- * By default, the kubelet evicts pods when less than 15% of its image filesystem is free. In a lab,
- * it does not.
+ * By default, the kubelet evicts pods when less than 15% of its image filesystem is free, so the
+ * fault leaves 16% free on hosts (machines with `ssh`). Lab kubelets do not evict.
  */
 const buildDiskParameters = ({ machine }: FaultContext): ScriptParameters => ({
   keep_free_percent: machine.ssh ? 16 : 1,

@@ -1,3 +1,6 @@
+// Detects lost writes. Compares the writes that a drill's clients had acknowledged with the final
+// states: the data read back from each API server and etcd member after the fault.
+
 import { operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
 import type { FinalState, History, Operation, PropertyVerdict } from '../types.js'
@@ -27,6 +30,11 @@ const selectWritesToCheck = (acknowledged: readonly Operation[]): Operation[] =>
 const canBeDeletedAfter = (write: Operation, deletes: readonly Operation[]): boolean =>
   deletes.some((candidate) => canFollow(candidate, write))
 
+/**
+ * Whether the key's final `item` is the result of this write, or of one that may have followed it.
+ * `item` is undefined if the key does not exist. Its value is undefined if the source (etcd)
+ * reports only revisions.
+ */
 const isReflectedInFinalState = (
   write: Operation,
   item: FinalState['items'][string] | undefined,
@@ -69,12 +77,12 @@ const describeFinalItem = (final: FinalState, key: string): string => {
  */
 export const checkAcknowledgedWritesPresent = (
   history: History,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('acknowledged-writes-present')
   let acknowledgedCount = 0
   let newestWrite: Operation | undefined
-  for (const { acknowledged } of writers.values()) {
+  for (const { acknowledged } of writesByKey.values()) {
     acknowledgedCount += acknowledged.length
     for (const op of acknowledged) {
       if ((op.revision ?? 0) > (newestWrite?.revision ?? 0)) newestWrite = op
@@ -91,7 +99,7 @@ export const checkAcknowledgedWritesPresent = (
       )
     }
 
-    for (const [key, keyWrites] of writers) {
+    for (const [key, keyWrites] of writesByKey) {
       findings.checked += keyWrites.acknowledged.length
       for (const write of selectWritesToCheck(keyWrites.acknowledged)) {
         const item = Object.hasOwn(final.items, key) ? final.items[key] : undefined

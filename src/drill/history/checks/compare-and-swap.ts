@@ -1,3 +1,6 @@
+// Detects lost updates in a recorded history: creates and conditional updates that succeeded
+// although their precondition was false. A key's chain is its versions, ordered by etcd revision.
+
 import { type CommittedHistory, findFirstIndexAbove, type Version } from '../committed.js'
 import { operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
@@ -16,12 +19,12 @@ const describeVersion = (version: Version): string =>
 export const findCommitRevision = (
   op: Operation,
   versions: readonly Version[],
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): number | undefined => {
   if (op.outcome === 'ok') return op.revision
   if (op.outcome === 'failed' || op.value === undefined) return undefined
 
-  const writesOfValue = writers.get(op.key)?.byValue.get(op.value)
+  const writesOfValue = writesByKey.get(op.key)?.byValue.get(op.value)
   if (writesOfValue?.length !== 1) return undefined
 
   return versions.find((version) => version.value === op.value)?.revision
@@ -33,13 +36,13 @@ const checkCreate = (
   op: Operation,
   revision: number,
   versions: readonly Version[],
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): void => {
   const previous = versions[findFirstIndexAbove(versions, revision - 1) - 1]
   if (!previous || typeof previous.value !== 'string') return
 
   // A delete with an unknown revision may have come between the two.
-  const deletes = writers.get(op.key)?.deletes ?? []
+  const deletes = writesByKey.get(op.key)?.deletes ?? []
   if (deletes.some(({ outcome, revision }) => outcome !== 'failed' && revision === undefined)) {
     return
   }
@@ -91,7 +94,7 @@ const checkUpdate = (
 export const checkChain = (
   operations: readonly Operation[],
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('compare-and-swap-chain')
   for (const op of operations) {
@@ -99,11 +102,11 @@ export const checkChain = (
     if (op.kind === 'update' && op.expectedRevision === undefined) continue
 
     const versions = committed.keys.get(op.key) ?? []
-    const revision = findCommitRevision(op, versions, writers)
+    const revision = findCommitRevision(op, versions, writesByKey)
     if (revision === undefined) continue
 
     findings.checked++
-    if (op.kind === 'create') checkCreate(findings, op, revision, versions, writers)
+    if (op.kind === 'create') checkCreate(findings, op, revision, versions, writesByKey)
     else checkUpdate(findings, op, revision, versions)
   }
 

@@ -1,3 +1,6 @@
+// Detects stale reads. Replays a recorded history in time order and tracks each key's floor: the
+// newest version that any client has seen. A read that starts later must not return an older one.
+
 import { type CommittedHistory, isChangeEvent, isWrite } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
@@ -6,7 +9,8 @@ import { canFollow, mayTakeEffect, type WriteIndex } from '../write-index.js'
 
 /**
  * The newest version of a key that a client has observed, which is the lower bound for later reads.
- * `revision` ends in .5 for a delete without a revision in its response.
+ * If a delete's response has no revision, `revision` is the previous floor plus 0.5: newer than the
+ * deleted version, but older than any later one.
  */
 interface Floor {
   revision: number
@@ -55,16 +59,10 @@ interface FloorTracker {
 
 /** Tracks the floor of each key while the history is replayed in the order of time. */
 const createFloorTracker = (history: History): FloorTracker => {
-  /**
-   * Observed version at the start of a delete without a revision in its response. The revision of
-   * the delete is higher.
-   */
+  /** The key's floor when each delete started. The delete's own revision must be higher. */
   const floorAtStart = new Map<Operation, number>()
   const floors = new Map<string, Floor>()
-  /**
-   * The same versions by the prefix of a list, so that a short list in a long history takes little
-   * time.
-   */
+  /** The floors indexed by listed prefix, so that checking a list visits only its own keys. */
   const floorsByPrefix = new Map<string, Map<string, Floor>>()
   for (const op of history.operations) if (op.kind === 'list') floorsByPrefix.set(op.key, new Map())
 
@@ -117,7 +115,7 @@ const createFloorTracker = (history: History): FloorTracker => {
 export const checkReadsFresh = (
   history: History,
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('reads-fresh')
   const observations = listObservations(history)
@@ -137,7 +135,7 @@ export const checkReadsFresh = (
 
     const floorWrite = floor.operation && isWrite(floor.operation) ? floor.operation : undefined
 
-    return (writers.get(key)?.deletes ?? []).some(
+    return (writesByKey.get(key)?.deletes ?? []).some(
       (candidate) =>
         mayTakeEffect(candidate) &&
         candidate.startMs <= op.endMs &&
@@ -154,7 +152,7 @@ export const checkReadsFresh = (
   ): void => {
     const floor = floors.get(key)
     if (typeof value === 'string') {
-      const writes = writers.get(key)?.byValue.get(value)?.filter(mayTakeEffect) ?? []
+      const writes = writesByKey.get(key)?.byValue.get(value)?.filter(mayTakeEffect) ?? []
       const firstWrite = writes[0]
       if (firstWrite && writes.every((write) => write.startMs > op.endMs)) {
         findings.violated(
@@ -192,7 +190,7 @@ export const checkReadsFresh = (
   )
   operationsByStart.sort((a, b) => a.startMs - b.startMs)
 
-  let reads = 0
+  let readCount = 0
   let nextIndex = 0
   for (const op of operationsByStart) {
     let observation = observations[nextIndex]
@@ -206,7 +204,7 @@ export const checkReadsFresh = (
       continue
     }
 
-    reads++
+    readCount++
     if (op.kind === 'read') {
       findings.checked++
       checkRead(op, op.key, op.observedValue, op.revision)
@@ -224,6 +222,6 @@ export const checkReadsFresh = (
     }
   }
 
-  const summary = `${plural(reads, 'read')} against what had been acknowledged before`
-  return findings.close(summary, reads === 0 ? 'no read was recorded' : undefined)
+  const summary = `${plural(readCount, 'read')} against what had been acknowledged before`
+  return findings.close(summary, readCount === 0 ? 'no read was recorded' : undefined)
 }

@@ -1,3 +1,7 @@
+// A linearizability checker for one key (a register). It builds a sequential order by backtracking.
+// To "place" an operation is to append it to that order. A configuration is the set of placed
+// operations together with the register's value.
+
 /** One operation on one register. Values are small integers; 0 = absent. */
 export interface RegisterOperation {
   startMs: number
@@ -18,6 +22,7 @@ interface Frame {
   state: number
   /** Operations that this frame added to the order: one write, then the reads that it satisfies. */
   placedIndexes: number[]
+  /** The writes that can come next, and the position in that list of the next one to try. */
   candidates: number[]
   next: number
 }
@@ -87,7 +92,7 @@ export const searchLinearization = (
   const placed = new Uint8Array(count)
   let placedMandatoryCount = 0
   let firstUnplaced = 0
-  let state = 0
+  let registerValue = 0
 
   const place = (index: number): void => {
     const op = ops[index]
@@ -96,7 +101,7 @@ export const searchLinearization = (
     placed[index] = 1
     if (hasResponse(op)) placedMandatoryCount++
     updateCounts(op, -1)
-    if (op.writes !== undefined) state = op.writes
+    if (op.writes !== undefined) registerValue = op.writes
   }
 
   const unplace = (index: number): void => {
@@ -122,23 +127,23 @@ export const searchLinearization = (
     }
 
     const unplacedIndexes: number[] = []
-    let firstEnd = Number.POSITIVE_INFINITY
+    let earliestEndMs = Number.POSITIVE_INFINITY
 
     for (let i = firstUnplaced; i < mandatory.length; i++) {
       const index = mandatory[i] ?? 0
       const op = ops[index]
-      if (!op || op.startMs > firstEnd) break
+      if (!op || op.startMs > earliestEndMs) break
       if (placed[index]) continue
 
       unplacedIndexes.push(index)
-      if (op.endMs < firstEnd) firstEnd = op.endMs
+      if (op.endMs < earliestEndMs) earliestEndMs = op.endMs
     }
 
     const eligibleIndexes = unplacedIndexes.filter(
-      (index) => (ops[index]?.startMs ?? 0) <= firstEnd,
+      (index) => (ops[index]?.startMs ?? 0) <= earliestEndMs,
     )
     for (const index of optional) {
-      if ((ops[index]?.startMs ?? 0) > firstEnd) break
+      if ((ops[index]?.startMs ?? 0) > earliestEndMs) break
       if (!placed[index]) eligibleIndexes.push(index)
     }
 
@@ -153,7 +158,7 @@ export const searchLinearization = (
       const eligibleIndexes = listEligible()
       const matchingReads = eligibleIndexes.filter((index) => {
         const op = ops[index]
-        return op !== undefined && isRead(op) && op.requires === state
+        return op !== undefined && isRead(op) && op.requires === registerValue
       })
       if (matchingReads.length === 0) return eligibleIndexes
 
@@ -165,17 +170,17 @@ export const searchLinearization = (
   }
 
   const listCandidateWrites = (eligibleIndexes: readonly number[]): number[] => {
-    const demand = mandatoryDemand.get(state) ?? 0
-    const isIrreplaceable = demand > 0 && (remainingWriters.get(state) ?? 0) === 0
+    const demand = mandatoryDemand.get(registerValue) ?? 0
+    const isIrreplaceable = demand > 0 && (remainingWriters.get(registerValue) ?? 0) === 0
     return eligibleIndexes
       .filter((index) => {
         const op = ops[index]
         if (!op || isRead(op)) return false
-        if (op.requires !== undefined && op.requires !== state) return false
+        if (op.requires !== undefined && op.requires !== registerValue) return false
 
         // No other write produces this value again, so all operations that require it must come
         // first.
-        if (isIrreplaceable) return op.requires === state && hasResponse(op) && demand === 1
+        if (isIrreplaceable) return op.requires === registerValue && hasResponse(op) && demand === 1
 
         return hasResponse(op) || (totalDemand.get(op.writes ?? -1) ?? 0) > 0
       })
@@ -193,13 +198,13 @@ export const searchLinearization = (
     }
 
     const placedOptional = optional.filter((index) => placed[index])
-    return `${state}|${firstUnplaced}|${placedAhead.join(',')}|${placedOptional.join(',')}`
+    return `${registerValue}|${firstUnplaced}|${placedAhead.join(',')}|${placedOptional.join(',')}`
   }
 
   const initialReads: number[] = []
   const stack: Frame[] = [
     {
-      state,
+      state: registerValue,
       placedIndexes: initialReads,
       candidates: listCandidateWrites(placeMatchingReads(initialReads)),
       next: 0,
@@ -210,6 +215,8 @@ export const searchLinearization = (
 
   while (stack.length > 0) {
     if (placedMandatoryCount === mandatory.length) return 'yes'
+
+    // The time and memory budgets are checked every 256 steps.
     if ((++steps & 255) === 0 && (isExpired() || visitedConfigurations.size > maxConfigurations)) {
       return 'out-of-budget'
     }
@@ -219,13 +226,14 @@ export const searchLinearization = (
 
     const candidate = frame.candidates[frame.next++]
     if (candidate === undefined) {
+      // No candidate led to a valid order: backtrack.
       stack.pop()
       for (const index of frame.placedIndexes) unplace(index)
-      state = frame.state
+      registerValue = frame.state
       continue
     }
 
-    const previousState = state
+    const previousState = registerValue
     const placedIndexes = [candidate]
     place(candidate)
 
@@ -233,7 +241,7 @@ export const searchLinearization = (
     const key = getConfigurationKey()
     if (placedMandatoryCount < mandatory.length && visitedConfigurations.has(key)) {
       for (const index of placedIndexes) unplace(index)
-      state = previousState
+      registerValue = previousState
       continue
     }
 

@@ -1,3 +1,6 @@
+// Checks that the recorded operations on each key are linearizable. Keys that etcd revisions do not
+// already order go to the search in linearize.ts.
+
 import type { CommittedHistory } from '../committed.js'
 import { operationInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'

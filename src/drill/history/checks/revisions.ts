@@ -13,9 +13,9 @@ const getConfirmedRevision = (op: Operation): number =>
 const findRevisionToCheck = (
   op: Operation,
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): number | undefined => {
-  if (isWrite(op)) return findCommitRevision(op, committed.keys.get(op.key) ?? [], writers)
+  if (isWrite(op)) return findCommitRevision(op, committed.keys.get(op.key) ?? [], writesByKey)
   return op.outcome === 'ok' && !op.mayLag ? op.storeRevision : undefined
 }
 
@@ -27,7 +27,7 @@ const findRevisionToCheck = (
 export const checkRevisionsMonotone = (
   operations: readonly Operation[],
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('revisions-monotone')
   const operationsByEnd = operations
@@ -46,7 +46,7 @@ export const checkRevisionsMonotone = (
       finishedOp = operationsByEnd[++nextIndex]
     }
 
-    const revision = findRevisionToCheck(op, committed, writers)
+    const revision = findRevisionToCheck(op, committed, writesByKey)
     if (revision === undefined) continue
 
     findings.checked++

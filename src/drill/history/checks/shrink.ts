@@ -1,3 +1,6 @@
+// Reduces a history that is not linearizable to a counterexample that is short enough to read. As
+// in linearize.ts, values are integers, and 0 means that the key does not exist.
+
 import { type RegisterOperation, searchLinearization } from './linearize.js'
 
 /** Removes operations that require a value which no remaining operation writes. */

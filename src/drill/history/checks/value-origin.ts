@@ -1,3 +1,6 @@
+// Traces the values in a recorded history back to the requests that wrote them, to detect writes
+// that were applied although rejected, applied twice, or never sent.
+
 import type { CommittedHistory, Version } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
@@ -7,7 +10,7 @@ import { mayTakeEffect, type WriteIndex } from '../write-index.js'
 /** Every observed value must come from a write that was not rejected. */
 export const checkRefusedWritesAbsent = (
   history: History,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('refused-writes-absent')
   const refusedCount = history.operations.filter(
@@ -16,7 +19,7 @@ export const checkRefusedWritesAbsent = (
 
   /**
    * The last value of each key that was traced to a write. Lists and watches repeat values many
-   * times.
+   * times, so this saves tracing list items again.
    */
   const lastTracedValues = new Map<string, string>()
 
@@ -28,7 +31,7 @@ export const checkRefusedWritesAbsent = (
     event?: WatchEvent,
   ): void => {
     findings.checked++
-    const writes = writers.get(key)?.byValue.get(value)
+    const writes = writesByKey.get(key)?.byValue.get(value)
     if (writes?.some(mayTakeEffect)) {
       lastTracedValues.set(key, value)
       return
@@ -79,7 +82,7 @@ export const checkRefusedWritesAbsent = (
   for (const event of history.watches) {
     if (event.type === 'deleted') {
       findings.checked++
-      const deletes = writers.get(event.key)?.deletes ?? []
+      const deletes = writesByKey.get(event.key)?.deletes ?? []
       if (!deletes.some(mayTakeEffect)) {
         findings.violated(
           () => `No request deleted ${event.key}, but ${eventInWords(event)}.`,
@@ -137,12 +140,12 @@ const summarizeVersions = (
  */
 export const checkWritesAppliedOnce = (
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('writes-applied-once')
   for (const [key, versions] of committed.keys) {
     const { revisionsByValue, deletions } = summarizeVersions(versions)
-    const keyWrites = writers.get(key)
+    const keyWrites = writesByKey.get(key)
 
     for (const [value, revisions] of revisionsByValue) {
       const possibleWrites = keyWrites?.byValue.get(value)?.filter(mayTakeEffect) ?? []

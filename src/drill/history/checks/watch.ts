@@ -1,3 +1,6 @@
+// Checks the watch streams that a drill recorded: each must deliver every committed change, once
+// and in revision order. `WatchEventType` (../types.ts) explains the markers among the events.
+
 import { type CommittedHistory, isChangeEvent } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
 import { Findings, plural } from '../findings.js'
@@ -230,14 +233,14 @@ const checkRevisionsDelivered = (
 const checkDeletionsDelivered = (
   findings: Findings,
   { watcher, events, prefix, startMs }: WatchStream,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): void => {
   const deletionCounts = new Map<string, number>()
   for (const { type, key } of events) {
     if (type === 'deleted') deletionCounts.set(key, (deletionCounts.get(key) ?? 0) + 1)
   }
 
-  for (const [key, { deletes }] of writers) {
+  for (const [key, { deletes }] of writesByKey) {
     if (!key.startsWith(prefix)) continue
 
     const expectedDeletes = deletes.filter(
@@ -258,7 +261,7 @@ const checkDeletionsDelivered = (
 export const checkWatchComplete = (
   watchers: Map<string, WatchEvent[]>,
   committed: CommittedHistory,
-  writers: WriteIndex,
+  writesByKey: WriteIndex,
 ): PropertyVerdict => {
   const findings = new Findings('watch-complete')
   let unendedWatchers = 0
@@ -279,7 +282,7 @@ export const checkWatchComplete = (
     // A delete without a revision in its response can only be counted, and only by a watcher that
     // received everything.
     const isWholeStream = hasEnded && !events.some((event) => event.type === 'relisted')
-    if (isWholeStream) checkDeletionsDelivered(findings, stream, writers)
+    if (isWholeStream) checkDeletionsDelivered(findings, stream, writesByKey)
   }
 
   const summary = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`

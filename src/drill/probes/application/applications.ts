@@ -1,3 +1,6 @@
+// Measures the user's own applications during a drill or a change. A probe is a URL from `--probe`.
+// Cluster IPs get their requests from inside the cluster, other addresses from this computer.
+
 import { monotonicMs } from '../../../base/clock.js'
 import { describeError } from '../../../base/describe-error.js'
 import { until } from '../../../base/until.js'
@@ -16,15 +19,16 @@ import { observeApplication } from './replicas.js'
 /** The running measurement of the user's applications. */
 export interface Applications {
   /**
-   * Each series is named by the URL of their probe. A Service has a series for each machine that
+   * Each series is named by the URL of its probe. A Service has a series for each machine that
    * sends requests.
    */
   series(fromMs: number, toMs: number): Series[]
+  /** Deletes samples from before this time, except those that `requireReady` still needs. */
   forget(beforeMs: number): void
   /**
-   * Waits until every application responds and has its replicas back, and returns what its objects
-   * show. `when` is for the message: "before the first fault". Throws probe-not-answering, and the
-   * reason of the signal.
+   * Waits until every application responds and has its replicas back, and returns each one's
+   * Service and pods. `when` is for the message: "before the first fault". Throws
+   * probe-not-answering, or the abort reason.
    */
   requireReady(when: string, withinMs: number, signal?: AbortSignal): Promise<ApplicationFacts[]>
   stop(): void
@@ -37,8 +41,10 @@ export const applicationReadyTimeoutMs = 30_000
  * application and not to the API.
  */
 const intervalMs = 200
-/** Long enough to contain a request that fails by its deadline. */
-const recentMs = 3000
+/**
+ * Readiness is evaluated over this period. It is long enough to contain a request that times out.
+ */
+const readinessWindowMs = 3000
 
 /**
  * Starts sending requests to each probe. Throws probe-invalid, and api-unreachable if no API server
@@ -91,7 +97,7 @@ export const startApplications = async (
         2000,
       )
 
-      const recentSeries = getSeries(monotonicMs() - recentMs, monotonicMs())
+      const recentSeries = getSeries(monotonicMs() - readinessWindowMs, monotonicMs())
       for (const [i, facts] of currentFacts.entries()) {
         const probeSeries = recentSeries.filter(({ probe }) => probe === facts.url)
         const reason = explainApplicationNotReady(facts, previousFacts[i], probeSeries, fleet.isLab)
@@ -125,7 +131,8 @@ export const startApplications = async (
   return {
     series: getSeries,
     forget: (beforeMs) => {
-      for (const sender of senders) sender.forget(Math.min(beforeMs, monotonicMs() - recentMs))
+      for (const sender of senders)
+        sender.forget(Math.min(beforeMs, monotonicMs() - readinessWindowMs))
     },
     requireReady,
     stop: () => {

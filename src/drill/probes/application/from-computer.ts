@@ -32,7 +32,10 @@ const describeConnectError = (error: unknown): string => {
   return connectErrorPatterns.find(([pattern]) => pattern.test(text))?.[1] ?? `connect ${text}`
 }
 
-/** Reads only the status. As in kubelet probes, 200 to 399 is a success. */
+/**
+ * Resolves with '' for a status from 200 to 399, as in kubelet probes, otherwise with the reason
+ * for the failure.
+ */
 const sendGetRequest = (
   connection: Duplex,
   { protocol, host, authority, path }: Probe,
@@ -58,7 +61,7 @@ const sendGetRequest = (
       finish(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`),
     )
 
-    // A connection through the relay of a lab arrives paused.
+    // A connection through a lab's relay arrives paused, and must be resumed to get the response.
     httpRequest.on('socket', () => socket.resume())
     httpRequest.end()
   })
@@ -75,7 +78,7 @@ const sendProbe = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Pr
     return describeConnectError(error)
   }
 
-  // The request reports the errors of its connection.
+  // Ignored here, because the HTTP request reports the errors of its connection.
   connection.on('error', fallBackTo(undefined))
   const failure = probe.protocol === 'tcp' ? '' : await sendGetRequest(connection, probe, untilMs)
   connection.destroy()

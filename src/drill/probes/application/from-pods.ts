@@ -11,7 +11,7 @@ import type { Probe } from './probe.js'
  */
 const maxSenders = 3
 
-/** Workers of different zones come first. */
+/** Selects the workers that send the requests, from as many different zones as possible. */
 const selectSenders = (cluster: Cluster): MachineSpec[] => {
   const candidates = workers(withLogins(cluster))
   const firstOfZone = candidates.filter(

@@ -1,3 +1,6 @@
+// Resolves a `--probe` URL to the Service or machine behind it. That decides where its requests are
+// sent from, and which pods can explain an outage.
+
 import { isIPv4 } from 'node:net'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'

@@ -1,3 +1,6 @@
+// Reads the pods behind a `--probe` URL, with their nodes, zones and volumes, so that the drill
+// report can explain the application's outages.
+
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isReady, type KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
@@ -26,10 +29,10 @@ interface Volume {
 }
 
 /**
- * Drivers of local disks bind their volumes to a node with a label of their own, such as
- * topology.topolvm.io/node.
+ * Whether a PersistentVolume is tied to one node. Local disk drivers do that with their own node
+ * label, such as topology.topolvm.io/node, so only the label's suffix is matched.
  */
-const isLocal = ({ spec }: Volume): boolean => {
+const isNodeLocalVolume = ({ spec }: Volume): boolean => {
   const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
   const isPinnedToNode = terms.some(({ matchExpressions = [] }) =>
     matchExpressions.some(({ key }) => /\/(hostname|node|nodename)$/.test(key)),
@@ -51,7 +54,7 @@ const findLocalVolume = async (
     if (name === undefined) continue
 
     const volume = await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
-    if (volume && isLocal(volume)) return name
+    if (volume && isNodeLocalVolume(volume)) return name
   }
 
   return undefined

@@ -6,6 +6,7 @@ import { type PlainResponse, type ProbeRequest, sendHttp1Request } from './http1
 
 export interface ConnectionTimeouts {
   connectMs: number
+  /** HTTP/2 only: the idle time before a health ping, and the time limit for its response. */
   pingIdleMs: number
   pingMs: number
 }
@@ -100,17 +101,19 @@ export const createKeepAlivePool = (
 ): ProbeClient => {
   const pool = Array.from({ length: count }, () => ({
     client: createKeepAliveClient(server, timeouts),
-    waiting: 0,
+    inFlight: 0,
   }))
 
   return {
     call: async (request, untilMs) => {
-      const leastBusy = pool.reduce((best, entry) => (entry.waiting < best.waiting ? entry : best))
-      leastBusy.waiting++
+      const leastBusy = pool.reduce((best, entry) =>
+        entry.inFlight < best.inFlight ? entry : best,
+      )
+      leastBusy.inFlight++
       try {
         return await leastBusy.client.call(request, untilMs)
       } finally {
-        leastBusy.waiting--
+        leastBusy.inFlight--
       }
     },
     close: () => {

@@ -1,3 +1,6 @@
+// Opens the TCP and TLS connections of the drill's load client. A failure names the stage that it
+// happened in, which tells whether a write may have reached the server.
+
 import { type Socket, connect as tcpConnect } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
@@ -5,7 +8,10 @@ import { fallBackTo } from '../../../base/trace.js'
 import type { NetworkPath } from './network-path.js'
 import type { ServerAddress } from './protocol.js'
 
-/** The stage that a request reached. Before `send`, the server cannot have received any of it. */
+/**
+ * The stage that a request reached. `name` is the DNS lookup, and `answer` the wait for the
+ * response headers. Before `send`, the server cannot have received any of the request.
+ */
 export type RequestStage = 'name' | 'connect' | 'TLS' | 'send' | 'answer' | 'body'
 
 /** A request without a complete response. */
@@ -53,7 +59,9 @@ export const describeNetworkError = (error: unknown): string => {
 type Protocol = 'http/1.1' | 'h2'
 
 interface Deadlines {
+  /** Timeout for the TCP connection. */
   connectMs: number
+  /** Deadline for the whole request, on the monotonic clock. */
   untilMs: number
 }
 
@@ -61,6 +69,7 @@ export interface TlsTarget {
   addresses: readonly ServerAddress[]
   context: SecureContext
   serverName: string
+  /** Lets the drill simulate an outage by redirecting connections to a port that never responds. */
   path?: NetworkPath
 }
 

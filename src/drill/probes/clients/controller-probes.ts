@@ -13,7 +13,9 @@ export interface ControllerProbeOptions {
   client: Http2Client
   server: TlsTarget
   namespace: string
+  /** The id of this drill, used as the prefix of object names. */
   run: string
+  /** Timeout for each request. */
   totalMs: number
   buffer: SampleBuffer
 }

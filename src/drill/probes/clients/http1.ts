@@ -49,7 +49,7 @@ export const sendHttp1Request = (
     let stage: RequestStage = 'send'
     if (socket.destroyed || !socket.writable) return reject(new RequestFailure(stage, 'reset'))
 
-    // Node reports a connection that the server closed cleanly as reset.
+    // Node reports a connection that the server closed cleanly as reset. This tells the two apart.
     let isClosedByServer = false
 
     const onEnd = (): void => {
@@ -59,7 +59,7 @@ export const sendHttp1Request = (
     const finish = (): void => {
       clearTimeout(timer)
       socket.off('end', onEnd)
-      // An error of an idle connection appears as a failure of its next request.
+      // Ignore errors while the connection is idle: they appear as a failure of its next request.
       socket.on('error', discardError)
     }
 

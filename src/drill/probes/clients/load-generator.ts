@@ -1,3 +1,7 @@
+// The core of the load client: the child process that sends API requests during a drill. A request
+// class is one kind of client, such as "new connection" or "writes", with its own rate. A set is
+// the group of ConfigMaps that is written and watched during one fault.
+
 import type { SecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import type { ProbeClass } from '../samples.js'
@@ -26,7 +30,8 @@ const minStallMs = 10
 const sampleReportIntervalMs = 100
 /**
  * A watch that is open but delivers nothing for this long has lost events. After some seconds of
- * packet loss, TCP may wait half a minute before its next attempt.
+ * packet loss, TCP may wait half a minute before its next attempt, so the limit has to be longer
+ * than that.
  */
 const watchDeliveryTimeoutMs = 60_000
 /** Open connections to one server: at 10 Hz, enough for responses that take 400 ms. */
@@ -59,8 +64,8 @@ export class LoadGenerator {
   readonly #timers: NodeJS.Timeout[] = []
   readonly #watchers: Watcher[]
   readonly #watchProbe: WatchProbe | undefined
-  readonly #work: ConfigMapWorkload
-  #cpu = process.cpuUsage()
+  readonly #workload: ConfigMapWorkload
+  #lastCpuUsage = process.cpuUsage()
   #set: string | undefined
 
   constructor(
@@ -92,7 +97,7 @@ export class LoadGenerator {
     this.#schedule.add(watchClass, (dueMs) => this.#watchProbe?.fire(dueMs))
 
     const writeClass = this.#addClass('writes', 'writes', 'writeHz')
-    this.#work = new ConfigMapWorkload({
+    this.#workload = new ConfigMapWorkload({
       server: endpoint,
       direct: apiServers,
       timeouts: deadlines,
@@ -104,8 +109,8 @@ export class LoadGenerator {
       onWriteStarted: (value) => this.#watchProbe?.onWriteStarted(value),
       onAcknowledged: (revision) => this.#watchProbe?.onAcknowledged(revision),
     })
-    this.#schedule.add(writeClass, (dueMs) => this.#work.write(dueMs))
-    this.#schedule.add(this.#bindToRate('readHz', { intervalMs: 0 }), () => this.#work.read())
+    this.#schedule.add(writeClass, (dueMs) => this.#workload.write(dueMs))
+    this.#schedule.add(this.#bindToRate('readHz', { intervalMs: 0 }), () => this.#workload.read())
 
     this.#scheduleControllerProbes(endpoint)
 
@@ -137,7 +142,7 @@ export class LoadGenerator {
     await Promise.all(this.#watchers.map((watcher) => watcher.begin(name, 3000)))
     this.#set = name
     this.#watchProbe?.begin()
-    this.#work.begin(name)
+    this.#workload.begin(name)
 
     return { prefix: `${name}-` }
   }
@@ -147,7 +152,7 @@ export class LoadGenerator {
     if (set === undefined) return { ended: '', unended: [] }
 
     this.#set = undefined
-    const finalRevision = await this.#work.end()
+    const finalRevision = await this.#workload.end()
     this.#watchProbe?.end()
 
     const isComplete = await Promise.all(
@@ -169,7 +174,7 @@ export class LoadGenerator {
     this.#reportSamples()
     this.#reportUsage()
 
-    for (const resource of [...this.#clients, ...this.#watchers, this.#work]) resource.close()
+    for (const resource of [...this.#clients, ...this.#watchers, this.#workload]) resource.close()
     this.path.restore()
     this.#stalls.close()
   }
@@ -266,8 +271,8 @@ export class LoadGenerator {
   }
 
   #reportUsage(): void {
-    const { user, system } = process.cpuUsage(this.#cpu)
-    this.#cpu = process.cpuUsage()
+    const { user, system } = process.cpuUsage(this.#lastCpuUsage)
+    this.#lastCpuUsage = process.cpuUsage()
     this.writeLine({
       own: {
         atMs: monotonicMs(),
@@ -278,6 +283,6 @@ export class LoadGenerator {
       },
     })
 
-    this.#work.closeIdle()
+    this.#workload.closeIdle()
   }
 }

@@ -1,14 +1,14 @@
+// Entry point of the load client. It is a separate process, so that the drill's other work does not
+// affect the measurement. It reads its configuration and commands from standard input and writes
+// results to standard output, one JSON value per line. It exits when its standard input is closed,
+// so it never outlives the drill.
+
 import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { createSecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import { LoadGenerator } from './load-generator.js'
 import type { LoadClientCommand, LoadClientConfig, LoadClientMessage } from './protocol.js'
-
-// Entry point of the load client. It is a separate process, so that the drill's other work does not
-// affect the measurement. It reads its configuration and commands from standard input and writes
-// results to standard output, one JSON value per line. It exits when its standard input is closed,
-// so it never outlives the drill.
 
 const writeLine = (line: LoadClientMessage): void => {
   process.stdout.write(`${JSON.stringify(line)}\n`)
@@ -87,6 +87,7 @@ setInterval(() => {
   if (process.ppid !== parentPid) process.exit(0)
 }, 500).unref()
 
+// An initial, empty usage report marks the start of the period over which CPU usage is averaged.
 writeLine({
   own: {
     atMs: monotonicMs(),

@@ -1,4 +1,5 @@
-/** Paths and bodies of the Kubernetes objects that the load client creates. */
+// Paths and bodies of the ConfigMaps that the drill's load client creates. Each fault gets a fresh
+// set of them, identified by a label.
 
 export const setLabel = 'quorate.dev/set'
 

@@ -12,8 +12,9 @@ import type { ProbeObject } from './objects.js'
 const noEffectStatuses = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 429])
 
 /**
- * For the class `writes`: whether the API server processed the request, even if another client was
- * faster. A create with status 404 means that the namespace is gone, so nothing can be written.
+ * Whether a write counts as a success for availability: the API server processed it, even if it
+ * lost a race with another client. A create with status 404 does not count, because it means that
+ * the namespace is gone.
  */
 export const wasServed = (
   { outcome, status }: RequestResult,
@@ -22,8 +23,10 @@ export const wasServed = (
 
 export interface RequestResult {
   outcome: Outcome
+  /** The HTTP status, or 0 without a response. */
   status: number
   object?: ProbeObject & { items?: ProbeObject[] }
+  /** The failure reason, or '' on success. */
   why: string
   /**
    * The API server reported that the object does not exist. A plain 404 can come from another

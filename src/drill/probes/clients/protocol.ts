@@ -1,3 +1,7 @@
+// The JSON lines between the drill and its load client, the child process that sends API requests.
+// A class is one kind of request with its own rate, and a sample is the result of one request. A
+// set is the group of ConfigMaps (keys) that is written and watched during one fault.
+
 import type { Operation, WatchEvent } from '../../history/types.js'
 import type { SampleFields } from '../sample-fields.js'
 
@@ -19,13 +23,19 @@ export interface LoadTarget {
 
 /** Requests per second of each class. A class that starts with 0 is never sent. */
 export interface Rates {
+  /** Reads through the endpoint, each on a new connection. */
   newHz: number
+  /** Reads through the endpoint on HTTP/1.1 keep-alive connections. */
   keptHz: number
   http2Hz: number
+  /** Reads from each API server, bypassing the balancer. */
   directHz: number
+  /** ConfigMap writes and reads, which are recorded for the consistency checks. */
   writeHz: number
   readHz: number
+  /** How often the open watch is evaluated. This sends no requests. */
   watchHz: number
+  /** Tests that the controller-manager and the scheduler react to changes. */
   workHz: number
 }
 
@@ -46,9 +56,12 @@ export interface LoadClientConfig {
   rates: Rates
   deadlines: {
     connectMs: number
+    /** Timeout for a whole request. */
     totalMs: number
+    /** The idle time before an HTTP/2 ping, and the time limit for its response. */
     pingIdleMs: number
     pingMs: number
+    /** A watch fails if it has not delivered an acknowledged write after this long. */
     staleMs: number
   }
 }

@@ -39,7 +39,9 @@ export class ReceivedSamples {
     this.#usageReports.push(report)
   }
 
+  /** The samples of each class that were due in [fromMs, toMs). */
   series(fromMs: number, toMs: number): Series[] {
+    // A usage report covers the second before it, so include the first one after `toMs`.
     const usageReports = this.#usageReports.filter(
       (report) => report.atMs >= fromMs && report.atMs < toMs + 1000,
     )

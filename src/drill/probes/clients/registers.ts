@@ -23,7 +23,7 @@ export const createRegisters = (set: string): Register[] =>
     revision: 'absent',
   }))
 
-/** Call this after each successful update. */
+/** Counts a successful update. At the limit, switches the register to a new ConfigMap name. */
 export const countUpdate = (register: Register): void => {
   if (++register.updates < maxUpdatesPerRegister) return
 

@@ -6,8 +6,8 @@ import type { RequestClass } from './protocol.js'
 import type { SampleBuffer } from './sample-buffer.js'
 
 /**
- * A request cannot be open for longer than its deadline, so the rate limits them. This many more
- * are allowed after a stall of the client.
+ * Normally, at most timeout / interval requests are in flight. This many more are allowed, for the
+ * burst after the client has stalled.
  */
 const spareRequests = 4
 /**

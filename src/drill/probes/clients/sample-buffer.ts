@@ -1,3 +1,6 @@
+// Collects the load client's request results (samples). A sample is void, and is ignored, if the
+// client process itself stalled during the request, because it then says nothing about the cluster.
+
 import { isVoid } from '../samples.js'
 import type { SampleRow } from './protocol.js'
 import type { StallMonitor } from './stalls.js'
@@ -8,6 +11,7 @@ interface BufferedSample {
   dueMs: number
   endMs: number
   why: string
+  /** 1 if the retry succeeded, 0 if it failed, -1 if there was none. */
   retry: 1 | 0 | -1
   noVerdict: boolean
 }

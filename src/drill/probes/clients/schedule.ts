@@ -78,7 +78,7 @@ export class Schedule {
     }
 
     const tickEndMs = monotonicMs()
-    // The process can also be stopped within a tick.
+    // The process can also stall within a tick, so report the tick's own duration too.
     this.stalls.tick(nowMs, tickEndMs)
     this.#expectedMs = Math.max(wakeMs, nowMs + minTickMs, tickEndMs)
 

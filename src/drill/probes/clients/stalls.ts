@@ -39,8 +39,8 @@ export class StallMonitor {
 
   /** Returns the statistics since the last call and resets them. */
   take(): { delayP99Ms: number; delayMaxMs: number; stalls: Stall[] } {
-    // After a stall, the histogram may be read before its own timer has recorded it, and the reset
-    // would lose it.
+    // The histogram (in nanoseconds) may not have recorded the latest stall yet, and the reset
+    // would lose it. So the maximum also considers the stalls that the ticks detected.
     const longestStallMs = Math.max(0, ...this.#unreported.map(([fromMs, toMs]) => toMs - fromMs))
     const delayMaxMs = Math.max(this.#histogram.max / 1e6, longestStallMs)
     const stats = {

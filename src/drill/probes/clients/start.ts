@@ -1,3 +1,7 @@
+// Spawns and controls the load client (main.ts), the child process that sends API requests during a
+// drill. protocol.ts defines the messages. A class is one kind of request, and a set is the group
+// of ConfigMaps (keys) that is written and watched during one fault.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { discardError, fallBackTo } from '../../../base/trace.js'

@@ -34,7 +34,7 @@ export class WatchProbe {
   onWriteStarted(value: string): void {
     this.#writeStartTimes.set(value, monotonicMs())
 
-    // Writes that never took effect are never delivered.
+    // Writes that never took effect are never delivered, so drop the oldest to bound the map.
     if (this.#writeStartTimes.size > 2000) {
       const oldestValues = [...this.#writeStartTimes.keys()].slice(0, 1000)
       for (const oldValue of oldestValues) this.#writeStartTimes.delete(oldValue)
@@ -53,6 +53,7 @@ export class WatchProbe {
     this.#undeliveredWrites.push({ revision, atMs: monotonicMs() })
   }
 
+  /** Takes the sample for `dueMs`, after giving the watch `staleMs` to deliver earlier writes. */
   fire(dueMs: number): void {
     if (!this.#isActive) return
 

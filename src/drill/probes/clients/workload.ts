@@ -1,3 +1,6 @@
+// Generates the reads and writes that drill/history/ later checks for consistency. A set is the
+// group of ConfigMaps used during one fault. A register is one that is updated repeatedly.
+
 import { monotonicMs } from '../../../base/clock.js'
 import type { Operation } from '../../history/types.js'
 import { type ConnectionTimeouts, createKeepAliveClient } from './clients.js'
@@ -15,7 +18,8 @@ import type { SampleBuffer } from './sample-buffer.js'
 import { type WorkloadClient, WriterPool } from './writer-pool.js'
 
 /**
- * If the final write does not succeed within this time, the set has no end that could be checked.
+ * The final write gives the revision that watchers must reach. If it does not succeed within this
+ * time, the watches cannot be checked for completeness.
  */
 const finalWriteTimeoutMs = 15_000
 
@@ -96,10 +100,10 @@ export class ConfigMapWorkload {
 
     const untilMs = monotonicMs() + finalWriteTimeoutMs
     for (let i = 0; monotonicMs() < untilMs; i++) {
-      const worker = this.#writers.take()
-      if (!worker) return undefined
+      const writer = this.#writers.take()
+      if (!writer) return undefined
 
-      const result = await this.#write(worker, set, 'create', `${set}-fence-${i}`)
+      const result = await this.#write(writer, set, 'create', `${set}-fence-${i}`)
       if (result.outcome === 'ok' && result.object) return getObjectRevision(result.object)
 
       await new Promise((resolve) => setTimeout(resolve, 250))
@@ -113,14 +117,14 @@ export class ConfigMapWorkload {
     if (set === undefined) return
 
     const { requestClass, buffer } = this.options
-    const worker = this.#writers.take()
-    if (!worker) {
+    const writer = this.#writers.take()
+    if (!writer) {
       buffer.dropped++
       buffer.add({ ...requestClass, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
       return
     }
 
-    void this.#startNextWrite(worker, set).then((result) => {
+    void this.#startNextWrite(writer, set).then((result) => {
       buffer.add({
         ...requestClass,
         dueMs,
@@ -156,14 +160,14 @@ export class ConfigMapWorkload {
   }
 
   /** Of ten writes, six go to a register, three create a ConfigMap and one deletes a ConfigMap. */
-  #startNextWrite(worker: WorkloadClient, set: string): Promise<WriteResult> {
+  #startNextWrite(writer: WorkloadClient, set: string): Promise<WriteResult> {
     const turn = this.#writeCount % 10
-    if (turn < 6) return this.#writeRegister(worker, set)
+    if (turn < 6) return this.#writeRegister(writer, set)
 
     const nameToDelete = turn === 9 ? this.#disposableNames.shift() : undefined
-    if (nameToDelete) return this.#write(worker, set, 'delete', nameToDelete)
+    if (nameToDelete) return this.#write(writer, set, 'delete', nameToDelete)
 
-    return this.#createDisposable(worker, set)
+    return this.#createDisposable(writer, set)
   }
 
   #startNextRead(reader: WorkloadClient, set: string): Promise<void> {
@@ -181,28 +185,29 @@ export class ConfigMapWorkload {
     const register = unsureRegister ?? this.#registers[round % this.#registers.length]
     if (!register) return Promise.resolve()
 
+    // Every fifth round reads with resourceVersion=0, which may return stale data.
     const mayLag = round % 5 === 4
     return this.#read(reader, register, id, mayLag)
   }
 
   /** Updates a register with compare-and-swap, or creates it if it does not exist yet. */
-  async #writeRegister(worker: WorkloadClient, set: string): Promise<WriteResult> {
+  async #writeRegister(writer: WorkloadClient, set: string): Promise<WriteResult> {
     const writableRegisters = this.#registers.filter(
       ({ revision }) => revision === 'absent' || typeof revision === 'number',
     )
     const register =
       writableRegisters[(this.#writeCount * 7) % Math.max(1, writableRegisters.length)]
-    if (!register) return await this.#createDisposable(worker, set)
+    if (!register) return await this.#createDisposable(writer, set)
 
     const expectedRevision = register.revision
     if (typeof expectedRevision !== 'number') {
       register.revision = 'creating'
-      const result = await this.#write(worker, set, 'create', register.name)
+      const result = await this.#write(writer, set, 'create', register.name)
       register.revision = getResultRevision(result) ?? (wasNeverSent(result) ? 'absent' : 'unsure')
       return result
     }
 
-    const result = await this.#write(worker, set, 'update', register.name, expectedRevision)
+    const result = await this.#write(writer, set, 'update', register.name, expectedRevision)
     const newRevision = getResultRevision(result)
     if (newRevision !== undefined) {
       const knownRevision = typeof register.revision === 'number' ? register.revision : 0
@@ -215,15 +220,15 @@ export class ConfigMapWorkload {
     return result
   }
 
-  async #createDisposable(worker: WorkloadClient, set: string): Promise<WriteResult> {
+  async #createDisposable(writer: WorkloadClient, set: string): Promise<WriteResult> {
     const name = `${set}-u${this.#writeCount}`
-    const result = await this.#write(worker, set, 'create', name)
+    const result = await this.#write(writer, set, 'create', name)
     if (result.outcome === 'ok') this.#disposableNames.push(name)
     return result
   }
 
   async #write(
-    worker: WorkloadClient,
+    writer: WorkloadClient,
     set: string,
     kind: WriteKind,
     key: string,
@@ -233,10 +238,10 @@ export class ConfigMapWorkload {
     const path = getConfigMapsPath(this.options.namespace)
     const operation = {
       id,
-      client: worker.id,
+      client: writer.id,
       kind,
       key,
-      endpoint: worker.endpoint,
+      endpoint: writer.endpoint,
       startMs: monotonicMs(),
     }
 
@@ -245,12 +250,12 @@ export class ConfigMapWorkload {
 
     let result: RequestResult
     if (kind === 'delete') {
-      result = await this.#send(worker, 'DELETE', `${path}/${key}`)
+      result = await this.#send(writer, 'DELETE', `${path}/${key}`)
     } else if (kind === 'create') {
-      result = await this.#send(worker, 'POST', path, renderProbeConfigMap(key, set, id))
+      result = await this.#send(writer, 'POST', path, renderProbeConfigMap(key, set, id))
     } else {
       result = await this.#send(
-        worker,
+        writer,
         'PUT',
         `${path}/${key}`,
         renderProbeConfigMap(key, set, id, expectedRevision),
@@ -270,7 +275,7 @@ export class ConfigMapWorkload {
     })
 
     if (revision !== undefined) this.options.onAcknowledged(revision)
-    this.#writers.release(worker, result.outcome)
+    this.#writers.release(writer, result.outcome)
     return { ...result, served: wasServed(result, kind) }
   }
 
@@ -339,14 +344,14 @@ export class ConfigMapWorkload {
   }
 
   #send(
-    worker: WorkloadClient,
+    sender: WorkloadClient,
     method: string,
     path: string,
     body?: string,
   ): Promise<RequestResult> {
     const { server, totalMs } = this.options
     return sendAndClassify(
-      worker.client,
+      sender.client,
       { method, path, host: server.serverName, ...(body === undefined ? {} : { body }) },
       monotonicMs() + totalMs,
     )

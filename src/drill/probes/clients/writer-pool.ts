@@ -3,7 +3,7 @@ import type { Outcome } from '../../history/types.js'
 import { type ConnectionTimeouts, createKeepAliveClient, type ProbeClient } from './clients.js'
 import type { TlsTarget } from './connect.js'
 
-/** At 20 writes per second and a timeout of 2 s, 40 requests can run at once. */
+/** Above the 40 requests that can be in flight at 20 writes per second and a timeout of 2 s. */
 const maxClients = 64
 const idleTimeoutMs = 5000
 
@@ -30,8 +30,8 @@ export class WriterPool {
 
   /** Undefined if too many requests are in flight. */
   take(): WorkloadClient | undefined {
-    const idleWorker = this.#idle.pop()
-    if (idleWorker) return idleWorker
+    const idleWriter = this.#idle.pop()
+    if (idleWriter) return idleWriter
     if (this.#count >= maxClients) return undefined
 
     this.#count++
@@ -43,25 +43,25 @@ export class WriterPool {
     }
   }
 
-  release(worker: WorkloadClient, outcome: Outcome): void {
-    worker.usedMs = monotonicMs()
+  release(writer: WorkloadClient, outcome: Outcome): void {
+    writer.usedMs = monotonicMs()
     // A write with an unknown outcome may still take effect during the next operation, so that one
     // is recorded under a new client id.
-    if (outcome === 'unknown') worker.id = `writer-${++this.#lastId}`
-    this.#idle.push(worker)
+    if (outcome === 'unknown') writer.id = `writer-${++this.#lastId}`
+    this.#idle.push(writer)
   }
 
   /** Closes connections that were opened during an outage and are no longer needed. */
   closeIdle(): void {
     const cutoffMs = monotonicMs() - idleTimeoutMs
-    const expiredWorkers = this.#idle.filter((worker) => worker.usedMs < cutoffMs)
+    const expiredWriters = this.#idle.filter((writer) => writer.usedMs < cutoffMs)
 
-    this.#idle = this.#idle.filter((worker) => worker.usedMs >= cutoffMs)
-    this.#count -= expiredWorkers.length
-    for (const worker of expiredWorkers) worker.client.close()
+    this.#idle = this.#idle.filter((writer) => writer.usedMs >= cutoffMs)
+    this.#count -= expiredWriters.length
+    for (const writer of expiredWriters) writer.client.close()
   }
 
   close(): void {
-    for (const worker of this.#idle) worker.client.close()
+    for (const writer of this.#idle) writer.client.close()
   }
 }

@@ -1,3 +1,6 @@
+// An agent is a long-running script that the drill starts on a machine over SSH. It prints `hello`
+// and then its measurements, line by line.
+
 import { pause } from '../../../base/clock.js'
 import { describeError } from '../../../base/describe-error.js'
 import type { Machine } from '../../../machine/machine.js'

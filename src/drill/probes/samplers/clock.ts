@@ -5,9 +5,10 @@ import type { Cluster } from '../../../model/cluster.js'
 
 /**
  * Converts a machine's monotonic clock to that of this computer. Lab machines share this computer's
- * clock. For other machines, each line gives an upper limit of the difference, because it was
- * written before it was read. The smallest limit is used. Its error is at most the fastest transfer
- * time of a line; half of a round trip measured at the start is reported as the uncertainty.
+ * clock. For other machines, each timestamped line of a sampler's output gives an upper limit of
+ * the offset, because it was written before it was read. The smallest limit is used. Its error is
+ * at most the fastest transfer time of a line; half of a round trip measured at the start is
+ * reported as the uncertainty.
  */
 export class MachineClock {
   #offsetMs = Number.POSITIVE_INFINITY
@@ -19,7 +20,7 @@ export class MachineClock {
 
   /**
    * Call this for each line with the machine's time `remoteMs`. A machine that has rebooted has a
-   * new clock.
+   * new clock, so a new session discards the previous offset.
    */
   observe(remoteMs: number, isNewSession: boolean, nowMs = monotonicMs()): void {
     if (this.isShared) return

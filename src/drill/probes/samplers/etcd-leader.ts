@@ -5,6 +5,8 @@ import type { Interval } from '../samples.js'
 
 const intervalMs = 200
 const deadlineMs = 1000
+/** The leader counts as unknown if no member has confirmed it for this long. */
+const leaderExpiryMs = 2500
 
 export interface MemberObservation {
   machine: string
@@ -24,6 +26,7 @@ export interface MemberObservation {
 export class LeaderHistory {
   readonly #observations = new Map<string, MemberObservation>()
   readonly #machinesByMemberId = new Map<string, string>()
+  /** The leaders' tenures, oldest first. `label` is the leader's machine. */
   readonly held: (Interval & { term: number })[] = []
   /** Number of new terms since the first observed one. */
   elections = 0
@@ -65,7 +68,7 @@ export class LeaderHistory {
 
   leader(nowMs: number): string | undefined {
     const lastTenure = this.held.at(-1)
-    return lastTenure && nowMs - lastTenure.toMs < 2500 ? lastTenure.label : undefined
+    return lastTenure && nowMs - lastTenure.toMs < leaderExpiryMs ? lastTenure.label : undefined
   }
 
   observations(): MemberObservation[] {

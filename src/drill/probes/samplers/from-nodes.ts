@@ -3,7 +3,7 @@ import { withLogins } from '../../../model/condition.js'
 import { queryNodeServices } from '../../../observe/node-services.js'
 import type { MeasuredCluster } from '../measured-cluster.js'
 
-/** Each sender holds an SSH session and writes to the logs of the API servers. */
+/** Kept small, because each sender holds an SSH session and adds lines to the API server logs. */
 const maxSenders = 3
 
 /**

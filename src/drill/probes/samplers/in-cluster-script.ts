@@ -57,6 +57,6 @@ done
 [ -n "$pod" ] || { echo 'no probe pod runs here' >&2; exit 44; }
 ${renderPerlCommand(perl, ['$pod', ...queries.map(formatQueryArgument)], 'nsenter -t "$pod" -n -- ')}`
 
-/** Renders a script that sends the requests from the machine's own network. */
+/** Renders a script that sends the requests from the host network. PID 1 stands in for the pod. */
 export const renderOnNodeScript = (queries: readonly AgentQuery[]): string =>
   renderPerlCommand(perl, ['1', ...queries.map(formatQueryArgument)])

@@ -1,3 +1,7 @@
+// Defines the requests that measure outages from inside the cluster: to the API, to a Service and
+// to DNS. An agent is a script on a worker that sends them, mostly from the network namespace of
+// quorate's probe pod. `pace` is the fraction of the full request rates.
+
 import { isIPv4, isIPv6 } from 'node:net'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { getIpv6Address, isDualStack } from '../../../features/dual-stack/model.js'
@@ -17,8 +21,8 @@ const probes = {
   service: { probe: 'Service from a pod', hz: 5, minHz: 2 },
   pods: { probe: 'pod to Service to pod', hz: 10, minHz: 3 },
   dns: { probe: 'DNS', hz: 10, minHz: 3 },
-  // With node-local proxies, there is no other endpoint that could survive the failure of a
-  // machine.
+  // With node-local proxies, no external endpoint survives the failure of a machine, so new
+  // connections are measured on each node, to its own proxy.
   proxy: { probe: 'new connection', hz: 20, minHz: 5 },
   pods6: { probe: 'pod to Service to pod, IPv6', hz: 10, minHz: 3 },
   // From the workers, because the user's computer may have no IPv6.
@@ -87,7 +91,7 @@ const buildLookupQuery = (pace: number, address: string, dnsDomain: string): Age
 })
 
 /**
- * Requests that a node sends from its own network: to its own proxy, or to the second virtual IP.
+ * Requests that a node sends from its own network: to its own proxy, or to the IPv6 virtual IP.
  */
 const buildNodeQueries = ({ balancer, endpoint }: Cluster, pace: number): AgentQuery[] => {
   if (balancer === 'node-local') return [buildApiQuery('proxy', pace, '127.0.0.1', nodeLocalPort)]
@@ -123,7 +127,7 @@ export const renderProbePodScript = (queries: readonly AgentQuery[]): string =>
 
 /**
  * The agents that measure the effect on pods: one in the network of the probe pod on every worker,
- * as soon as the queries are known. With node-local proxies or a second virtual IP, also one on
+ * as soon as the queries are known. With node-local proxies or an IPv6 virtual IP, also one on
  * each node itself.
  */
 export const buildPodAgents = (
@@ -149,8 +153,8 @@ export const buildPodAgents = (
   }))
 
   return workers(cluster).flatMap((machine) => {
-    const hasProbe = !listDeclaredTaints(machine).some(({ effect }) => effect === 'NoExecute')
-    const templates = hasProbe ? [podTemplate, ...nodeTemplates] : nodeTemplates
+    const hasProbePod = !listDeclaredTaints(machine).some(({ effect }) => effect === 'NoExecute')
+    const templates = hasProbePod ? [podTemplate, ...nodeTemplates] : nodeTemplates
     return templates.map((template) => ({ ...template, machine: machine.name }))
   })
 }

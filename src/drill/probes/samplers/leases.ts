@@ -1,3 +1,5 @@
+// Records which machines lead kube-controller-manager and kube-scheduler during a drill.
+
 import { monotonicMs, pause } from '../../../base/clock.js'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'

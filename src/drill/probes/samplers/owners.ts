@@ -1,3 +1,7 @@
+// Records which machines have the virtual IP during a drill. A script (agent) on each machine
+// reports address changes over an SSH session. Gaps in those reports are recorded as `unseen`,
+// because they could hide a second holder.
+
 import { monotonicMs } from '../../../base/clock.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { balancers, type Cluster } from '../../../model/cluster.js'
@@ -7,14 +11,14 @@ import type { MachineClock } from './clock.js'
 import { renderAddressWatchScript } from './owner-script.js'
 
 /**
- * Interval of the reports from a machine with the address. After a longer pause, the machine counts
- * as gone.
+ * Interval of the reports from a machine with the address. If they stop, its holding period ends
+ * this long after the last one.
  */
 const heartbeatMs = 50
 const idleTimeoutMs = 2500
 /**
- * The kernel's creation times start some tenths of a second before its monotonic clock. With this
- * correction, a gap may appear longer by that amount, but a single holder never appears as two.
+ * The kernel's address creation times are some tenths of a second behind its monotonic clock, so
+ * this much is added to them. A gap may then appear longer, but one holder never appears as two.
  */
 const timestampErrorMs = 500
 
@@ -40,6 +44,10 @@ export class AddressOwnership {
   /** A session has started and has not reported yet whether the machine has the address. */
   #isNewSession = true
 
+  /**
+   * Handles one line of the agent's output: `hello` starts a session, `+` and `-` say that the
+   * address is present or gone, and `.` is a heartbeat.
+   */
   line(line: string, clock: MachineClock, nowMs = monotonicMs()): void {
     const [kind, timestamp = '', detail] = line.split(' ')
     const remoteMs = Number(timestamp)
@@ -140,10 +148,13 @@ export const sampleOwners = (
   getClock: (machine: string) => MachineClock,
   signal: AbortSignal,
 ): OwnerSampler => {
-  const owners = new Map(cluster.machines.map((machine) => [machine.name, new AddressOwnership()]))
-  for (const [name, ownership] of owners) {
+  const ownershipByMachine = new Map(
+    cluster.machines.map((machine) => [machine.name, new AddressOwnership()]),
+  )
+  for (const [name, ownership] of ownershipByMachine) {
     const clock = getClock(name)
-    // The time between two reports limits how exactly the gain of the address is known.
+    // The report interval limits how exactly a takeover is timed, so standby balancers report
+    // often.
     const isBalancer = balancers(cluster).some((balancer) => balancer.name === name)
     const idleMs = isBalancer ? heartbeatMs : undefined
 
@@ -158,17 +169,17 @@ export const sampleOwners = (
 
   return {
     intervals: () =>
-      [...owners]
+      [...ownershipByMachine]
         .flatMap(([label, ownership]) => ownership.intervals(label))
         .sort((a, b) => a.fromMs - b.fromMs),
     unseen: () =>
-      [...owners].flatMap(([label, ownership]) => {
+      [...ownershipByMachine].flatMap(([label, ownership]) => {
         const sinceLastReport = { fromMs: ownership.knownMs, toMs: monotonicMs() }
         return [...ownership.unseen, sinceLastReport].map((period) => ({ ...period, label }))
       }),
     holder: () => {
       const nowMs = monotonicMs()
-      const holdersNewestFirst = [...owners]
+      const holdersNewestFirst = [...ownershipByMachine]
         .filter(([, ownership]) => ownership.holds(nowMs))
         .map(([name, ownership]) => ({ name, sinceMs: ownership.held.at(-1)?.fromMs ?? 0 }))
         .sort((a, b) => b.sinceMs - a.sinceMs)
@@ -176,7 +187,7 @@ export const sampleOwners = (
       return holdersNewestFirst[0]?.name
     },
     listUnresponsive: () =>
-      [...owners]
+      [...ownershipByMachine]
         .filter(([, ownership]) => monotonicMs() - ownership.heardMs > 2000)
         .map(([name]) => name),
   }

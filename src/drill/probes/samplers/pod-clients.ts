@@ -7,13 +7,14 @@ import type { AgentQuery } from './in-cluster-script.js'
 import { type InClusterSampler, runAgents } from './request-agents.js'
 
 /**
- * Starts a client on each worker, in the network namespace of its probe pod or, with `reach`, in
- * the host network. For `pace`, see pace.ts. Does nothing without workers. Never throws.
+ * Starts a client on each worker, in the network namespace of its probe pod or, with
+ * `nodeReachability`, in the host network. `pace` is the fraction of the full request rates. Does
+ * nothing without workers. Never throws.
  */
 export const startPodClients = (
   access: Pick<MeasuredCluster, 'cluster' | 'fleet' | 'connections'>,
   pace: number,
-  reach?: NodeReachability,
+  nodeReachability?: NodeReachability,
 ): InClusterSampler & { pace: number } => {
   const { cluster, connections } = access
   const controller = new AbortController()
@@ -25,6 +26,7 @@ export const startPodClients = (
       .request((client) => discoverServiceQueries(client, cluster.network.dnsDomain, pace), signal)
       .catch(fallBackTo(undefined))
 
+  // The Service addresses are looked up in the background. The agents wait until they are known.
   void until(
     { everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal },
     discoverQueries,
@@ -35,8 +37,8 @@ export const startPodClients = (
 
   const agents = runAgents(
     access,
-    reach
-      ? buildNodeAgents(reach, pace, () => queries)
+    nodeReachability
+      ? buildNodeAgents(nodeReachability, pace, () => queries)
       : buildPodAgents(cluster, pace, () => queries),
   )
 

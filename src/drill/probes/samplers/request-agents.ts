@@ -18,10 +18,12 @@ export interface RequestAgent {
 export class AgentResults {
   readonly samples = new Map<string, Sample[]>()
   #stalls: { fromMs: number; toMs: number }[] = []
+  /** The latest unrecognized output and exit reasons, to explain an agent without samples. */
   notes: string[] = []
 
   constructor(private readonly getIntervalMs: (key: string) => number) {}
 
+  /** Handles one line: `hello` starts a session, `.` is a heartbeat, `v` a stall, `s` a sample. */
   line(line: string, clock: MachineClock): void {
     const [lineType, ...fields] = line.split(' ')
     if (lineType === 'hello' || lineType === '.') {

@@ -1,3 +1,6 @@
+// Finds which machine currently has each role that a fault can target, such as the etcd leader or
+// the virtual IP holder.
+
 import { fallBackTo } from '../../../base/trace.js'
 import { parseStat, readHaproxyStat } from '../../../client/haproxy.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
@@ -51,7 +54,7 @@ const listActiveProxies = ({ cluster, owners }: RoleSources): string[] => {
 }
 
 const findServerBehindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
-  // Without the counters, any API server is as good as another.
+  // haproxy's counters are not read in a cluster that quorate did not build. Any server will do.
   if (sources.cluster.observed) return undefined
 
   const statRequests = listActiveProxies(sources).map((name) =>

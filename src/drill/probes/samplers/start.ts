@@ -1,3 +1,6 @@
+// Starts the samplers: background observers that record which machine holds the virtual IP, and
+// which ones lead etcd, the controller-manager and the scheduler during a drill.
+
 import { setMaxListeners } from 'node:events'
 import { monotonicMs } from '../../../base/clock.js'
 import { followHostedPods } from '../../../features/hosted/probes.js'
@@ -59,7 +62,10 @@ const resolveMachineName = (cluster: Cluster, host: string): string => {
   return machine?.name ?? host
 }
 
-/** In an observed cluster, no fault gives the virtual IP to a machine other than a balancer. */
+/**
+ * The machines to watch for the virtual IP. In a cluster that quorate did not build, only the
+ * balancers, because no fault gives the address to another machine there.
+ */
 const withPossibleHoldersOnly = (cluster: Cluster): Cluster =>
   cluster.observed ? { ...cluster, machines: balancers(withLogins(cluster)) } : cluster
 

@@ -1,3 +1,5 @@
+// The time axis and the event markers of the SVG timelines. Coordinates and sizes are in pixels.
+
 import { html, type Markup, px } from './markup.js'
 
 /** The period that a timeline shows, relative to when the fault took effect. */

@@ -1,3 +1,6 @@
+// The HTML report's section for one fault. Durations below 0.5 ms round to zero and count as none.
+// A witness is a minimal example of a consistency violation.
+
 import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
 import { formatExplanations } from '../explanation.js'
 import { formatInteger, formatMs, formatOutageMs, median, plural } from '../format.js'

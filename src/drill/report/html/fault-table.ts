@@ -1,3 +1,6 @@
+// The HTML report's overview table. Each fault has a row with a small SVG chart that compares its
+// predicted and measured outage.
+
 import type { DrillReport, FaultReport } from '../drill-report.js'
 import { formatInteger, formatMs, formatOutageMs } from '../format.js'
 import { getPrimaryProbe } from '../verdict.js'

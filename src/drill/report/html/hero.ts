@@ -1,3 +1,6 @@
+// The banner at the top of the HTML report: the verdict, a score gauge and four key figures. The
+// cap is the highest score that the drill's results allow (../score.ts). `open` means inconclusive.
+
 import type { DrillReport, FaultReport } from '../drill-report.js'
 import { formatInteger, formatMs, plural, toMidSentence } from '../format.js'
 import type { Summary, Tone } from '../summary.js'

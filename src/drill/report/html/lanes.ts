@@ -1,3 +1,6 @@
+// Draws the rows (lanes) of a fault's SVG timeline. A segment is a bar for a period in one state,
+// and a point marks a single failed request or event.
+
 import type { Lane, Segment } from '../drill-report.js'
 import { formatMs } from '../format.js'
 import { type ChartWindow, labelWidth, overlapsWindow, plotRight, timeToX } from './axis.js'

@@ -1,3 +1,6 @@
+// Calculates the pixel positions in the topology map (map.ts). A tile is a machine's box. A zone
+// holds its tiles in one row per role, and a band is a row of zones side by side.
+
 import {
   type Box,
   getShortTileName,
@@ -74,7 +77,7 @@ const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: 
   const tiles = allTiles.filter((tile) => band.some((zone) => zone.name === tile.zone))
   let y = top + 34
   for (const row of [...new Set(tiles.map(getRow))].sort()) {
-    const parts = band.map((zone) => {
+    const zoneRows = band.map((zone) => {
       const zoneTiles = tiles.filter((tile) => tile.zone === zone.name)
       const availableWidth = zone.width - 2 * zonePadding
       const columns = Math.min(
@@ -91,13 +94,13 @@ const placeBand = (band: readonly PlacedZone[], allTiles: readonly Tile[], top: 
       return { zone, columns, smallColumns, fullTiles, smallTiles, heights }
     })
 
-    const height = Math.max(0, ...parts.flatMap((part) => part.heights))
-    const ends = parts.map(({ zone, columns, smallColumns, fullTiles, smallTiles }) => {
+    const height = Math.max(0, ...zoneRows.flatMap((part) => part.heights))
+    const bottomEdges = zoneRows.map(({ zone, columns, smallColumns, fullTiles, smallTiles }) => {
       const smallTop = placeTiles(zone, fullTiles, y, columns, height, gap)
       return placeTiles(zone, smallTiles, smallTop, smallColumns, smallTile.height, smallTile.gap)
     })
 
-    y = Math.max(...ends) + 8
+    y = Math.max(...bottomEdges) + 8
   }
 
   for (const zone of band) Object.assign(zone, { y: top, height: y - 6 - top })
@@ -127,12 +130,9 @@ export const placeZones = (tiles: readonly Tile[], top: number, width?: number):
 
   const zones = names.map((name, i): PlacedZone => {
     const zoneTiles = tiles.filter((tile) => tile.zone === name)
-    const zoneWidth =
-      width === undefined
-        ? Math.min(maxColumns, countWidestRow(zoneTiles)) * (tileWidth + gap) -
-          gap +
-          2 * zonePadding
-        : divideWidth(width, zonesPerBand, spacing)
+    const columns = Math.min(maxColumns, countWidestRow(zoneTiles))
+    const naturalWidth = columns * (tileWidth + gap) - gap + 2 * zonePadding
+    const zoneWidth = width === undefined ? naturalWidth : divideWidth(width, zonesPerBand, spacing)
     const x = i % zonesPerBand === 0 ? 0 : right + spacing
 
     right = x + zoneWidth

@@ -1,3 +1,6 @@
+// Draws one machine of the topology map (map.ts) as an SVG tile, with a status icon (mark) and
+// labels (chips). Sizes are in pixels, and text widths are estimated from character counts.
+
 import type { Role } from '../../../model/cluster.js'
 import { drawMarkShape, type Mark } from './marks.js'
 import { html, type Markup, px } from './markup.js'
@@ -51,6 +54,7 @@ color="var(--${mark === 'plain' ? 'faint' : mark})">${drawMarkShape(mark)}</g>`
 export const letterWidth = 6.3
 
 const chipLineHeight = 23
+const chipGap = 4
 const star = html`<path d="M8 1l2.1 4.6 5 .6-3.7 3.4 1 5L8 12.1l-4.4 2.5 1-5L.9 6.2l5-.6z" \
 fill="var(--card)"/>`
 
@@ -74,9 +78,9 @@ const placeChips = (chips: readonly Chip[], availableWidth: number): (Chip & Box
       x = 0
       y += chipLineHeight
     }
-    x += width + 4
+    x += width + chipGap
 
-    return { ...chip, text, x: x - width - 4, y, width, height: 19 }
+    return { ...chip, text, x: x - width - chipGap, y, width, height: 19 }
   })
 }
 
@@ -86,6 +90,7 @@ export const getTileHeight = (tile: Tile, width: number): number => {
   return last === undefined ? 48 : 75 + last.y
 }
 
+/** The CSS variables for each tone's background and text. */
 const chipColours = {
   good: ['rule', 'soft'],
   plain: ['rule', 'soft'],

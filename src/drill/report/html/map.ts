@@ -8,6 +8,7 @@ export interface Drawing {
   label: string
   endpoint: { text: string; caption: string; mark?: Mark }
   tiles: readonly Tile[]
+  /** Returns the status to show in a zone's title bar. */
   noteOn: (zone: string) => { mark: Mark; text: string } | undefined
   /**
    * The width to fill, in pixels. By default the drawing is as wide as its zones need, and shrinks
@@ -55,6 +56,8 @@ export const drawMap = ({ label, endpoint, tiles, noteOn, width }: Drawing): Mar
 
   const colour = endpoint.mark === 'bad' || endpoint.mark === 'open' ? endpoint.mark : 'accent'
   const topZones = zones.filter((zone) => zone.y === top)
+
+  // Thin lines connect the endpoint to the zones, and a thick one to the virtual IP holder.
   const wires = topZones
     .filter((zone) => zone.serves)
     .map(

@@ -1,3 +1,6 @@
+// Draws a fault's SVG timelines for the HTML report. Each row (lane) shows a client class, a
+// virtual IP holder or a leader over time.
+
 import type { FaultReport, Lane, LaneGroup, Segment } from '../drill-report.js'
 import { formatMs } from '../format.js'
 import {
@@ -82,9 +85,8 @@ const findCloseUpWindow = (
     toMs: Math.min(fullWindow.toMs, width),
   }
 
-  return (fullWindow.toMs - fullWindow.fromMs) / (window.toMs - window.fromMs) < 2
-    ? undefined
-    : window
+  const zoomFactor = (fullWindow.toMs - fullWindow.fromMs) / (window.toMs - window.fromMs)
+  return zoomFactor < 2 ? undefined : window
 }
 
 const drawTimeline = (
@@ -172,7 +174,10 @@ const describeTimeline = (fault: FaultReport, originMs: number): string => {
  * Two timelines of one fault: a close-up of the disturbance, and the whole drill. Each is an SVG
  * without scripts.
  */
-export const renderTimelines = (fault: FaultReport, names: readonly string[]): Markup => {
+export const renderTimelines = (
+  fault: FaultReport,
+  leaderCandidates: readonly string[],
+): Markup => {
   const originMs = getOriginMs(fault)
   const fullWindow = {
     fromMs: fault.timeline.fromMs - originMs,
@@ -189,7 +194,7 @@ export const renderTimelines = (fault: FaultReport, names: readonly string[]): M
     closeUpWindow &&
     drawTimeline(
       fault,
-      { window: closeUpWindow, shiftMs: originMs, names, size: fullLaneSize },
+      { window: closeUpWindow, shiftMs: originMs, names: leaderCandidates, size: fullLaneSize },
       `Timeline around ${fault.title}`,
     )
   const overview = drawTimeline(
@@ -197,7 +202,7 @@ export const renderTimelines = (fault: FaultReport, names: readonly string[]): M
     {
       window: fullWindow,
       shiftMs: originMs,
-      names,
+      names: leaderCandidates,
       size: closeUpWindow ? compactLaneSize : fullLaneSize,
     },
     `Timeline of the whole drill of ${fault.title}`,
