@@ -16,6 +16,7 @@ import {
 import { type Token, tokenizeNginx } from './tokens.js'
 
 const maxReportedErrors = 20
+
 const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: false })
 
 const isTemplate = ({ text }: SourceFile): boolean =>
@@ -68,8 +69,9 @@ class Parser {
       } else if (kind === '}' && firstWord) {
         break
       } else if (kind === '}') {
-        if (!openBlocks.pop())
+        if (!openBlocks.pop()) {
           recordError(line, '"}" closes no block', `Remove "}" from line ${line}.`)
+        }
       } else if (!firstWord) {
         recordError(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
       } else {
