@@ -1,3 +1,6 @@
+// Predicts, from the cluster file alone, how long each kind of failure affects users: the "outage
+// budget". This file selects the delays that apply to a topology; outage/ has their formulas.
+
 import {
   apiServerCount,
   balancers,
@@ -58,15 +61,15 @@ export interface OutageBudget extends OutageSpan {
 interface OutageContext {
   cluster: Cluster
   timing: Timing
-  servers: number
+  apiServers: number
   balancerCount: number
 }
 
 const noOtherServer = 'there is no other API server'
 
 /** One API server stops responding while the kernel of its machine still runs. */
-const predictFrozenServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
-  if (servers < 2) return unboundedOutage(noOtherServer)
+const predictFrozenServer = ({ cluster, timing, apiServers }: OutageContext): OutageSpan => {
+  if (apiServers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
   return unresponsiveServerMs(cluster, backendDetectMs(timing))
 }
@@ -76,8 +79,8 @@ const predictFrozenServer = ({ cluster, timing, servers }: OutageContext): Outag
  * its machine rejects connections.
  */
 const predictServerWithoutMember = (context: OutageContext): OutageSpan => {
-  const { cluster, timing, servers } = context
-  if (servers < 2) return unboundedOutage(noOtherServer)
+  const { cluster, timing, apiServers } = context
+  if (apiServers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
   if (timing.etcd.silentMs > 0) return apiGateMs(timing)
 
@@ -85,15 +88,15 @@ const predictServerWithoutMember = (context: OutageContext): OutageSpan => {
   return Number.isFinite(frozen.highMs) ? withoutEtcdMs(timing) : frozen
 }
 
-const predictKilledServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
-  if (servers < 2) return apiServerRestartMs()
+const predictKilledServer = ({ cluster, timing, apiServers }: OutageContext): OutageSpan => {
+  if (apiServers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return externalBalancerOutage
   return proxyHasNoHealthChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */
-const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): OutageSpan => {
-  if (servers < 2) return unboundedOutage(noOtherServer)
+const predictUnreachableServer = ({ cluster, timing, apiServers }: OutageContext): OutageSpan => {
+  if (apiServers < 2) return unboundedOutage(noOtherServer)
   if (cluster.balancer === 'external') return externalBalancerOutage
   if (getProxyKind(cluster) === 'nginx') {
     return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
@@ -102,9 +105,9 @@ const predictUnreachableServer = ({ cluster, timing, servers }: OutageContext): 
   return backendDetectMs(timing)
 }
 
-/** A node of the host cluster with one of the hosted API servers. */
-const predictLostHostNode = ({ cluster, timing, servers }: OutageContext): OutageSpan =>
-  servers < 2 ? unboundedOutage(noOtherServer) : hostNodeLostMs(timing, cluster.hosted)
+/** The host cluster loses a node that runs one of the hosted API servers. */
+const predictLostHostNode = ({ cluster, timing, apiServers }: OutageContext): OutageSpan =>
+  apiServers < 2 ? unboundedOutage(noOtherServer) : hostNodeLostMs(timing, cluster.hosted)
 
 /** Cloud load balancers with default settings take 10 to 30 s. */
 const externalBalancerOutage = span(0, 30_000, 'your own balancer decides')
@@ -140,8 +143,8 @@ const predictLostMachines = (
   lostMachines: readonly MachineSpec[],
 ): OutageSpan => {
   const { cluster, timing } = context
-  const [lost] = listLostFunctions(cluster, lostMachines)
-  if (lost) return unboundedOutage(`it takes ${lost.split(':')[0]}`)
+  const [lostFunction] = listLostFunctions(cluster, lostMachines)
+  if (lostFunction) return unboundedOutage(`it takes ${lostFunction.split(':')[0]}`)
 
   const losesRole = (role: MachineSpec['roles'][number]): boolean =>
     lostMachines.some((machine) => machine.roles.includes(role))
@@ -261,11 +264,11 @@ export const predictOutages = (cluster: Cluster): OutageBudget[] => {
   const context: OutageContext = {
     cluster,
     timing,
-    servers: apiServerCount(cluster),
+    apiServers: apiServerCount(cluster),
     balancerCount: balancers(cluster).length,
   }
 
-  const hasSeveralServers = context.servers > 1
+  const hasSeveralServers = context.apiServers > 1
   return [
     { failure: 'API server killed', ...predictKilledServer(context) },
     { failure: 'API server frozen', ...predictFrozenServer(context) },

@@ -15,7 +15,7 @@ const listChangedPaths = (path: string, from: unknown, to: unknown): string[] =>
 
 /**
  * The spec without the user's add-ons, whose content is not in the cluster file, and without
- * logins, which change no machine.
+ * SSH settings, which change no machine. Machines are keyed by name, so their order is ignored.
  */
 const toComparableSpec = (cluster: Cluster): object => {
   const { spec } = parse(toYaml(cluster)) as { spec: Pick<Cluster, 'machines' | 'addons'> }
@@ -33,6 +33,7 @@ const toComparableSpec = (cluster: Cluster): object => {
  * referenced files whose content differs. Values are omitted because they can be secret.
  */
 export const listChangedFields = (from: Cluster, to: Cluster): string[] => {
+  // A file that omits the version does not request a version change.
   const kubernetesVersion = (to.versionByDefault ? from : to).kubernetesVersion
   const changedFiles = Object.entries(to.localFiles ?? {}).filter(
     ([path, content]) => !isDeepStrictEqual(content, from.localFiles?.[path] ?? content),

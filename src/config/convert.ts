@@ -1,3 +1,6 @@
+// Converts a cluster file as the user wrote it (`Wire`, see v1alpha1.ts) to the internal `Cluster`,
+// and fills in the defaults.
+
 import { createHash } from 'node:crypto'
 import { formatAddress, parseAddress, parseCidr } from '../base/ipv4.js'
 import {
@@ -17,9 +20,9 @@ import { type LocalFile, readOrEmpty } from './local-files.js'
 import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
 
 /**
- * Derives a router id from 1 to 255 from name and endpoint, always the same one. Never 51: guides
- * use it, so another pair on the network may have it, and two pairs with the same id take over each
- * other's addresses (RFC 9568, 5.2.3).
+ * Derives a VRRP router id from 1 to 255 from name and endpoint, always the same one. Never 51:
+ * guides use it, so another pair on the network may have it, and two pairs with the same id take
+ * over each other's addresses (RFC 9568, 5.2.3).
  */
 export const deriveRouterId = (name: string, endpoint: string): number => {
   const id =
@@ -41,7 +44,10 @@ const omitIfEmpty = <Name extends string, Value extends object>(
 ): { [_ in Name]?: Value } =>
   Object.keys(value).length === 0 ? {} : ({ [name]: value } as { [_ in Name]: Value })
 
-/** The endpoint and its router id. Entries with the same address have the same id. */
+/**
+ * The API endpoint, its additional addresses (`also`) and their VRRP router ids. Entries with the
+ * same address share an id.
+ */
 const convertEndpoint = ({
   metadata: { name },
   spec,
@@ -71,8 +77,8 @@ const convertEndpoint = ({
 }
 
 /**
- * A load balancer without an address serves only users. Nodes get their own proxies, so that they
- * depend neither on it nor on DNS.
+ * An external load balancer that has only a DNS name serves only users. Nodes get their own
+ * proxies, so that they depend neither on it nor on DNS.
  */
 const chooseBalancer = ({ spec }: Wire): Cluster['balancer'] => {
   const isExternal = spec.balancer
@@ -108,8 +114,8 @@ const convertMachine = (wire: WireMachine, sharedSsh: WireSsh | undefined): Mach
 })
 
 /**
- * If some etcd members run on separate machines, those on control planes run in the same way, so
- * that every API server uses all of them.
+ * If some etcd members run on separate machines, those on control planes run as systemd services
+ * too, so that every API server uses all of them.
  */
 export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
   machines.some(({ roles }) => roles.includes('etcd') && !roles.includes('control-plane'))
@@ -161,10 +167,7 @@ const convertBackup = (
   ...(backup.credentialsFile === undefined ? {} : { credentialsFile: backup.credentialsFile }),
 })
 
-/**
- * Converts a parsed cluster file (the result of `withAbsolutePaths`) to the internal model that all
- * later stages use, and fills in all defaults. Never throws.
- */
+/** `wire` and `files` are the result of `withAbsolutePaths`. Never throws. */
 export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
   const { spec } = wire
   const external = spec.etcd?.external

@@ -1,3 +1,6 @@
+// Edits spec.machines in the text of a cluster file. The YAML parser only supplies offsets, so the
+// user's comments and formatting are preserved.
+
 import { isMap, isSeq, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml'
 import type { MachineSpec } from '../model/cluster.js'
 
@@ -72,6 +75,7 @@ export const removeMachines = (text: string, names: readonly string[]): string =
       return commaLength > 0 ? [from, to + commaLength] : [text.lastIndexOf(',', from), to]
     })
 
+  // Cut from the end, so that the earlier offsets stay valid.
   return cuts.reduceRight((rest, [from, to]) => rest.slice(0, from) + rest.slice(to), text)
 }
 

@@ -1,3 +1,7 @@
+// Validates a change of the API endpoint between the last applied cluster file and the desired one.
+// A safe change adds the new address to spec.endpoint.also (the additional addresses) first, then
+// swaps it with the old one.
+
 import {
   type ApiAddress,
   type Cluster,
@@ -16,9 +20,10 @@ const servesApiAt = (cluster: Cluster, entry: ApiAddress): boolean =>
   listApiEndpoints(cluster).some((candidate) => isSameApiEndpoint(candidate, entry))
 
 /**
- * Whether clients need the previous address until they know the new one. Another kind of load
- * balancer always has another address, and replaces the previous one in its own way. The address of
- * a control plane responds in any case. A name stays as long as it is in the certificates.
+ * Whether the file must keep the old address until clients use the new one. It need not if:
+ * - the balancer kind changes, which replaces the address by a separate procedure;
+ * - the endpoint is a DNS name, which works as long as it is in the certificates;
+ * - the address belongs to a control plane, which responds there anyway.
  */
 const mustKeepAddress = (applied: Cluster, desired: Cluster): boolean => {
   const sameKind = hasVirtualIp(applied)
@@ -37,7 +42,8 @@ const mustKeepAddress = (applied: Cluster, desired: Cluster): boolean => {
  * for one that already leads to the API, and must remain in `also`.
  */
 export const validateEndpointChange = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [oldValue, newValue] = [formatEndpoint(applied.endpoint), formatEndpoint(desired.endpoint)]
+  const oldValue = formatEndpoint(applied.endpoint)
+  const newValue = formatEndpoint(desired.endpoint)
   if (!mustKeepAddress(applied, desired)) return []
   if (applied.hosted) {
     return oldValue === newValue
@@ -79,10 +85,8 @@ export const findAbandonedEndpoint = (
     mustKeepAddress(interruptedTarget, desired)
   if (!isInUse || servesApiAt(desired, interruptedTarget.endpoint)) return []
 
-  const [oldValue, newValue] = [
-    formatEndpoint(interruptedTarget.endpoint),
-    formatEndpoint(desired.endpoint),
-  ]
+  const oldValue = formatEndpoint(interruptedTarget.endpoint)
+  const newValue = formatEndpoint(desired.endpoint)
   const hint = `a change to ${oldValue} was interrupted. Add ${oldValue} to spec.endpoint.also, and apply the file. Then remove it, and apply the file again`
   return [problem('endpoint-in-use', { was: oldValue, now: newValue, next: hint })]
 }

@@ -1,3 +1,6 @@
+// Flattens the cluster file's JSON Schema into a table with one row per field, for documentation
+// and error messages.
+
 import type { FieldPath } from './finding.js'
 import { jsonSchema } from './json-schema.js'
 

@@ -1,3 +1,6 @@
+// A machine's `address` in the cluster file may be a host name. This file resolves such names to IP
+// addresses while the file is loaded.
+
 import { describeError } from '../base/describe-error.js'
 import { type Resolve, resolveLocally } from '../base/resolve.js'
 import type { Cluster } from '../model/cluster.js'
@@ -8,7 +11,9 @@ import type { Wire } from './v1alpha1.js'
 
 /** The address of a host name in a cluster file, or the reason why it has none. */
 export type HostLookupResult = { address: string } | { why: string }
+/** Returns the result of an earlier lookup, for the synchronous loader. */
 export type ResolvedHosts = (cluster: string, host: string) => HostLookupResult
+/** Performs a lookup. `cluster` is the cluster name. */
 export type FindHost = (cluster: string, host: string) => Promise<HostLookupResult>
 
 export const noHosts: ResolvedHosts = () => ({ why: 'it was not resolved' })

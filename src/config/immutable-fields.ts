@@ -1,3 +1,6 @@
+// Refuses cluster file changes that an existing cluster cannot follow. `applied` is the last
+// applied cluster file, `desired` the new one.
+
 import { validateIpv6Change } from '../features/dual-stack/config.js'
 import { validateProxyModeChange } from '../features/proxy-mode/config.js'
 import {
@@ -17,7 +20,9 @@ import { getNodePodCidr } from './pod-cidr.js'
  * DNS domain: one half of the cluster would use the old value, the other half the new one.
  */
 const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [previous, next] = [applied.network, desired.network]
+  const previous = applied.network
+  const next = desired.network
+
   // machineSubnet may change if every node keeps its pod CIDR. With zone subnets it is immutable:
   // only the etcd cluster's identity depends on it then, and no machine needs it changed.
   const keepsPodCidrs =
@@ -52,8 +57,8 @@ const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] =>
 }
 
 /**
- * Running pods keep the interfaces and routes of their plugin. Between `none` and a manifest, only
- * the installer of the user's plugin changes.
+ * Running pods keep the interfaces and routes of their plugin, so a change to or from `routed` is
+ * refused. Between `none` and a manifest, only the installer of the user's plugin changes.
  */
 const validatePluginChange = (
   { network: { plugin: previous } }: Cluster,
@@ -84,12 +89,14 @@ const describeEtcdLocation = (cluster: Cluster): string => {
 }
 
 /**
- * API servers that start with another etcd find an empty store. Two lists of endpoints with a
- * common one belong to the same etcd cluster, because quorate uses no endpoints of different
- * clusters (steps/user-etcd.ts). Members of this cluster have the data when they have joined.
+ * Refuses a switch to another etcd cluster, where API servers would find an empty store. External
+ * endpoint lists that overlap are the same cluster, because quorate never mixes endpoints of
+ * different clusters (steps/user-etcd.ts). For quorate's own etcd, the topology may change once all
+ * desired members have joined and so have the data.
  */
 const validateEtcdChange = (applied: Cluster, desired: Cluster): Problem[] => {
-  const [previous, next] = [applied.etcd.external, desired.etcd.external]
+  const previous = applied.etcd.external
+  const next = desired.etcd.external
   const isSameEtcd =
     previous && next
       ? previous.prefix === next.prefix &&
@@ -116,10 +123,11 @@ export const findMissingEtcdMembers = (applied: Cluster, desired: Cluster): Mach
       ),
   )
 
+/**
+ * The roles that a machine cannot lose. A control plane runs a kubelet, so it counts as a worker.
+ */
 const listEffectiveRoles = ({ roles }: MachineSpec): string[] => {
-  const serverRoles = (['control-plane', 'etcd'] as const).filter((removedRole) =>
-    roles.includes(removedRole),
-  )
+  const serverRoles = (['control-plane', 'etcd'] as const).filter((role) => roles.includes(role))
   return roles.includes('control-plane') || roles.includes('worker')
     ? [...serverRoles, 'worker']
     : serverRoles
@@ -127,13 +135,14 @@ const listEffectiveRoles = ({ roles }: MachineSpec): string[] => {
 
 /**
  * A machine cannot lose a role, because its components and keys would stay on the machine and
- * continue to serve. A load balancer is stopped (steps/balancer.ts).
+ * continue to serve. The balancer role is exempt, because its services are stopped
+ * (steps/balancer.ts).
  */
 const findRemovedRoles = (applied: Cluster, desired: Cluster): Problem[] =>
   desired.machines.flatMap((machine) => {
     const appliedMachine = applied.machines.find((candidate) => isSameMachine(candidate, machine))
 
-    // API servers use separate members, so this one can leave.
+    // A stacked etcd member may leave once the API servers use dedicated etcd machines.
     const canLeave = (role: string): boolean =>
       role === 'etcd' &&
       appliedMachine !== undefined &&
@@ -156,14 +165,14 @@ const findRemovedRoles = (applied: Cluster, desired: Cluster): Problem[] =>
 const validateLiveChanges = (
   applied: Cluster,
   desired: Cluster,
-  begun: readonly Cluster[],
+  interruptedTargets: readonly Cluster[],
 ): Problem[] => {
   const etcdProblems = validateEtcdChange(applied, desired)
   const endpointProblems = validateEndpointChange(applied, desired)
   const interruptedChangeProblems =
     endpointProblems.length > 0
       ? []
-      : begun.flatMap((target) => findAbandonedEndpoint(applied, target, desired))
+      : interruptedTargets.flatMap((target) => findAbandonedEndpoint(applied, target, desired))
 
   return [
     ...etcdProblems,

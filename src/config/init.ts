@@ -1,3 +1,6 @@
+// Generates the cluster file that `quorate init` writes, and the built-in lab clusters for commands
+// that run without a file.
+
 import { formatAddress } from '../base/ipv4.js'
 import { type BalancerKind, type Cluster, hasVirtualIp, type TimingName } from '../model/cluster.js'
 import { defaults } from './defaults.js'
@@ -36,9 +39,12 @@ const profileLines = `  # hardened: encrypted Secrets, an audit log, no privileg
 
 const zoneNames = 'abcdefghijklmnopqrstuvwxyz'
 
+/** 10.99.0.0 as an integer. */
+const subnetStart = 0x0a630000
+
 /**
- * Large clusters do not fit into the lab's /24, so each kind of machine gets an address range of
- * the required length.
+ * Balancers get addresses from .11, control planes from .21 and workers from .31. A group of more
+ * than ten machines shifts the later groups by multiples of ten.
  */
 const buildMachineRows = (
   { controlPlanes, workers, balancers, zones }: InitOptions,
@@ -64,7 +70,7 @@ const buildMachineRows = (
     nextOffset = Math.max(start + 10, Math.ceil((start + count - 1) / 10) * 10 + 1)
     return Array.from({ length: count }, (_, i) => ({
       name: `${prefix}-${i + 1}`,
-      address: formatAddress(0x0a630000 + start + i),
+      address: formatAddress(subnetStart + start + i),
       zone: zones > 0 ? zoneNames[i % Math.min(zones, 26)] : undefined,
       roles,
     }))

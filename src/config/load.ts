@@ -1,3 +1,7 @@
+// Loads a cluster file: parses the YAML, checks it against the schema (which yields a `Wire`),
+// converts it to a `Cluster`, and runs the cross-field rules. A "located" result can also map later
+// findings to a line and column.
+
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { type Document, LineCounter, parseDocument, visit, type YAMLError } from 'yaml'
@@ -91,7 +95,7 @@ const listSyntaxProblems = (
     .filter((error) => error === firstSyntaxError || classifySyntaxError(error) !== 'invalid-yaml')
     .map((error) => {
       const { reason, offset } = locateSyntaxError(error, doc)
-      // The parser quotes what it did not expect.
+      // Parser messages quote the input, so show only the error code if the line may hold a secret.
       const isSecret =
         reason === error.message && mayHoldSecret(text.split('\n'), getPosition(offset).line)
       return problem(
@@ -162,12 +166,13 @@ export const loadLocated = (
   loadResolvingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
 
 /**
- * `renderHostSetup` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
+ * `isHostCluster` is true for the host cluster of a hosted control plane, which cannot be hosted
+ * itself.
  */
 const loadText = (
   text: string,
   file: string,
-  asHost: boolean,
+  isHostCluster: boolean,
   resolvedHosts: ResolvedHosts,
 ): ClusterLoadResult => {
   const lines = new LineCounter()
@@ -180,10 +185,10 @@ const loadText = (
     version: '1.2',
   })
 
-  const leftover = findPasteArtifact(text)
-  if (leftover) {
-    const data = { found: leftover.found, fix: leftover.fix }
-    return { problems: [problem('pasted-text', data, { at: getPosition(leftover.offset) })] }
+  const pasteArtifact = findPasteArtifact(text)
+  if (pasteArtifact) {
+    const data = { found: pasteArtifact.found, fix: pasteArtifact.fix }
+    return { problems: [problem('pasted-text', data, { at: getPosition(pasteArtifact.offset) })] }
   }
 
   if (doc.errors.length > 0) return { problems: listSyntaxProblems(doc, text, getPosition) }
@@ -195,7 +200,8 @@ const loadText = (
   try {
     content = doc.toJS({ maxAliasCount: 100 })
   } catch (error) {
-    // The message ends with the name of an alias, which can be a password that begins with *.
+    // The message ends with the name of an alias, which can be a password that begins with *, so
+    // omit that part.
     const [reason = '', alias] = (error as Error).message.split(': ')
     return {
       problems: [
@@ -210,13 +216,13 @@ const loadText = (
 
   const locate = createLocator(doc, lines, file)
   const migration = replaceDeprecatedValues(coerceToSchema(content, doc))
-  const shape = validateAgainstSchema(migration.content)
-  if (!shape.wire) return { problems: sortByPosition(shape.findings.map(locate)) }
+  const schemaResult = validateAgainstSchema(migration.content)
+  if (!schemaResult.wire) return { problems: sortByPosition(schemaResult.findings.map(locate)) }
 
-  const { wire: original, files } = withAbsolutePaths(shape.wire, file)
+  const { wire: original, files } = withAbsolutePaths(schemaResult.wire, file)
   const { wire, findings: unresolved } = withAddresses(original, resolvedHosts)
   if (unresolved.length > 0) return { problems: sortByPosition(unresolved.map(locate)) }
-  if (asHost && wire.spec.controlPlane?.hosted) {
+  if (isHostCluster && wire.spec.controlPlane?.hosted) {
     return { problems: [problem('host-cluster-is-hosted', { file })] }
   }
 

@@ -11,7 +11,9 @@ import { mapLeaves } from './walk.js'
 const resolvePath = (file: string, path: string): string =>
   path.startsWith('~/') ? join(homedir(), path.slice(2)) : resolve(dirname(file), path)
 
-/** rules/files.ts reports files that cannot be read. */
+/**
+ * Returns '' for an unreadable file, because rules/files.ts reports that error with its position.
+ */
 export const readOrEmpty = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
@@ -21,6 +23,7 @@ export const readOrEmpty = (path: string): string => {
   }
 }
 
+/** A file on this computer that a field of the cluster file refers to. */
 export interface LocalFile {
   field: FieldPath
   path: string

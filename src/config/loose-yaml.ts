@@ -1,3 +1,6 @@
+// kubectl and helm accept YAML that a strict YAML 1.2 parser rejects, mainly under-indented lines
+// inside quotes or brackets. This file re-indents such lines, so that the same manifests load here.
+
 import { CST, type Document, Lexer, parseAllDocuments, type SchemaOptions } from 'yaml'
 
 const isClosed = (quoted: string): boolean =>
@@ -24,12 +27,15 @@ const findUnderindentedLine = (text: string): number | undefined => {
 }
 
 /**
- * Each line costs a pass over its document, and a bracket that is never closed affects all further
- * lines.
+ * Bounds the repair time: each repaired line costs a pass over its document, and a bracket that is
+ * never closed affects all further lines.
  */
 const maxRepairedLines = 1000
 
-/** Within quotes and brackets, indentation has no meaning. */
+/**
+ * Indents the offending lines deeper than all others. This is safe, because indentation has no
+ * meaning within quotes and brackets.
+ */
 const repairIndentation = (document: string): string => {
   const indents: string[] = document.match(/^ *(- +)*/gm) ?? []
   const depth = indents.reduce((max, { length }) => Math.max(max, length), 0) + 1

@@ -1,3 +1,5 @@
+// Parses Kubernetes manifests with kubectl's YAML rules, so that they yield the same objects.
+
 import { type Document, type ScalarTag, visit } from 'yaml'
 import { parseLooseDocuments } from './loose-yaml.js'
 
@@ -51,7 +53,7 @@ const kubectlScalars: ScalarTag[] = [
   { tag: 'tag:yaml.org,2002:binary', resolve: (text) => Buffer.from(text, 'base64').toString() },
 ]
 
-/** In kubectl, a merge key also replaces the keys before it. */
+/** Makes a merge key (`<<`) override the keys before it, as it does in kubectl. */
 const mergeInOrder = (document: Document): void =>
   visit(document, {
     Scalar: (_, key) => {
@@ -101,8 +103,8 @@ export const parseManifestObjects = (
 }
 
 /**
- * All objects of an add-on can be commented out. A file without any text is more likely the output
- * of a command that has failed.
+ * Accepts an add-on whose objects are all commented out, but rejects a blank file, which is more
+ * likely the output of a failed command.
  */
 export const parseAddonObjects = (text: string): ManifestObject[] =>
   parseManifestObjects(text, { mayBeEmpty: text.trim() !== '' })

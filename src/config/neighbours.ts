@@ -1,3 +1,5 @@
+// Finds conflicts between the cluster files of several clusters that share one network.
+
 import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../base/ipv4.js'
 import { type Cluster, listApiEndpointAddresses, listApiEndpoints } from '../model/cluster.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -18,7 +20,8 @@ const podSubnetPath: FieldPath = ['spec', 'network', 'podSubnet']
 const etcdPrefixPath: FieldPath = ['spec', 'etcd', 'external', 'prefix']
 
 const subnetsOverlap = (subnet: string, otherSubnet: string): boolean => {
-  const [block, otherBlock] = [parseCidr(subnet), parseCidr(otherSubnet)]
+  const block = parseCidr(subnet)
+  const otherBlock = parseCidr(otherSubnet)
   return block !== undefined && otherBlock !== undefined && rangesOverlap(block, otherBlock)
 }
 
@@ -102,7 +105,8 @@ const findSharedService = (
 }
 
 const findSharedEtcdPrefix = (cluster: Cluster, other: Cluster): Finding[] => {
-  const [etcd, otherEtcd] = [cluster.etcd.external, other.etcd.external]
+  const etcd = cluster.etcd.external
+  const otherEtcd = other.etcd.external
   const sharesEtcd = etcd?.endpoints.some((url) => otherEtcd?.endpoints.includes(url))
   const prefix = etcd?.prefix ?? '/registry'
   if (!sharesEtcd || prefix !== (otherEtcd?.prefix ?? '/registry')) return []
@@ -132,7 +136,8 @@ const findConflicts = (cluster: Cluster, other: Cluster): Finding[] => {
     findings.push(errorAt('shared-router-id', routerIdPath, { id, other: other.name }))
   }
 
-  const [subnet, otherSubnet] = [cluster.network.podSubnet, other.network.podSubnet]
+  const subnet = cluster.network.podSubnet
+  const otherSubnet = other.network.podSubnet
   if (routesPods(cluster) && routesPods(other) && subnetsOverlap(subnet, otherSubnet)) {
     findings.push(
       errorAt('shared-pod-subnet', podSubnetPath, { subnet, otherSubnet, other: other.name }),

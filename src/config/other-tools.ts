@@ -1,8 +1,11 @@
+// Hints for users who write another installer's field names or values into a cluster file.
+
 import { isIPv4 } from 'node:net'
 
 /**
- * What kubeadm, kubespray, k0sctl, KubeOne and Talos call a field of `spec`. PARENT.NAME counts
- * only in that mapping. Letter case, hyphens and underscores do not matter.
+ * Maps a field of `spec` to its space-separated names in kubeadm, kubespray, k0sctl, KubeOne and
+ * Talos. PARENT.NAME matches NAME only inside PARENT. Letter case, hyphens and underscores are
+ * ignored.
  */
 export const otherToolFieldNames: Readonly<Record<string, string>> = {
   kubernetesVersion: 'spec.version versions kube_version k0s',

@@ -1,3 +1,6 @@
+// The kubelet and kube-proxy settings that quorate manages ("owns"), and that a cluster file
+// therefore may not override. rules/components.ts reports violations.
+
 import { isMapping } from '../base/merge.js'
 
 /** A setting of a component that quorate depends on. */
@@ -6,24 +9,24 @@ export interface OwnedField {
   field?: string
   flag?: string
   /**
-   * What quorate uses on existing hosts. A file may repeat it, as a copy of kubeadm's configuration
-   * does.
+   * The value that quorate sets on existing hosts. A cluster file may repeat exactly this value, so
+   * that a configuration copied from kubeadm is accepted.
    */
   allowedValue?: unknown
   /** Why it cannot change, or what to write instead. */
   instead: string
 }
 
-const certificates = 'quorate issues and renews the certificates of kubelets'
-const files = 'quorate and kubeadm expect this path'
-const ports = 'checks and firewall rules use this port'
-const timing = 'it follows from spec.timing'
-const registration = 'quorate declares the node'
-const document = 'quorate writes this version and kind'
+const certificatesReason = 'quorate issues and renews the certificates of kubelets'
+const pathReason = 'quorate and kubeadm expect this path'
+const portReason = 'checks and firewall rules use this port'
+const timingReason = 'it follows from spec.timing'
+const registrationReason = 'quorate declares the node'
+const kindReason = 'quorate writes this version and kind'
 
 export const ownedKubeletFields: readonly OwnedField[] = [
-  { field: 'apiVersion', allowedValue: 'kubelet.config.k8s.io/v1beta1', instead: document },
-  { field: 'kind', allowedValue: 'KubeletConfiguration', instead: document },
+  { field: 'apiVersion', allowedValue: 'kubelet.config.k8s.io/v1beta1', instead: kindReason },
+  { field: 'kind', allowedValue: 'KubeletConfiguration', instead: kindReason },
   { field: 'clusterDomain', flag: 'cluster-domain', instead: 'set spec.network.dnsDomain' },
   {
     field: 'cgroupDriver',
@@ -35,56 +38,60 @@ export const ownedKubeletFields: readonly OwnedField[] = [
     field: 'containerRuntimeEndpoint',
     flag: 'container-runtime-endpoint',
     allowedValue: 'unix:///var/run/containerd/containerd.sock',
-    instead: files,
+    instead: pathReason,
   },
   {
     field: 'staticPodPath',
     flag: 'pod-manifest-path',
     allowedValue: '/etc/kubernetes/manifests',
-    instead: files,
+    instead: pathReason,
   },
   {
     field: 'authentication.x509.clientCAFile',
     flag: 'client-ca-file',
     allowedValue: '/etc/kubernetes/pki/ca.crt',
-    instead: certificates,
+    instead: certificatesReason,
   },
   {
     field: 'tlsCertFile',
     flag: 'tls-cert-file',
     allowedValue: '/var/lib/kubelet/pki/kubelet.crt',
-    instead: certificates,
+    instead: certificatesReason,
   },
   {
     field: 'tlsPrivateKeyFile',
     flag: 'tls-private-key-file',
     allowedValue: '/var/lib/kubelet/pki/kubelet.key',
-    instead: certificates,
+    instead: certificatesReason,
   },
   {
     field: 'serverTLSBootstrap',
     flag: 'rotate-server-certificates',
     allowedValue: false,
-    instead: certificates,
+    instead: certificatesReason,
   },
   {
     field: 'rotateCertificates',
     flag: 'rotate-certificates',
     allowedValue: true,
-    instead: certificates,
+    instead: certificatesReason,
   },
-  { field: 'enableServer', flag: 'enable-server', allowedValue: true, instead: ports },
-  { field: 'port', flag: 'port', allowedValue: 10_250, instead: ports },
-  { field: 'healthzPort', flag: 'healthz-port', allowedValue: 10_248, instead: ports },
+  { field: 'enableServer', flag: 'enable-server', allowedValue: true, instead: portReason },
+  { field: 'port', flag: 'port', allowedValue: 10_250, instead: portReason },
+  { field: 'healthzPort', flag: 'healthz-port', allowedValue: 10_248, instead: portReason },
   {
     field: 'healthzBindAddress',
     flag: 'healthz-bind-address',
     allowedValue: '127.0.0.1',
-    instead: ports,
+    instead: portReason,
   },
-  { field: 'nodeStatusUpdateFrequency', flag: 'node-status-update-frequency', instead: timing },
-  { field: 'nodeLeaseDurationSeconds', instead: timing },
-  { field: 'registerNode', flag: 'register-node', allowedValue: true, instead: registration },
+  {
+    field: 'nodeStatusUpdateFrequency',
+    flag: 'node-status-update-frequency',
+    instead: timingReason,
+  },
+  { field: 'nodeLeaseDurationSeconds', instead: timingReason },
+  { field: 'registerNode', flag: 'register-node', allowedValue: true, instead: registrationReason },
   {
     field: 'registerWithTaints',
     flag: 'register-with-taints',
@@ -101,21 +108,21 @@ export const ownedKubeletFields: readonly OwnedField[] = [
   })),
   ...['kubeconfig', 'bootstrap-kubeconfig', 'cert-dir'].map((flag) => ({
     flag,
-    instead: certificates,
+    instead: certificatesReason,
   })),
   ...['help', 'version'].map((flag) => ({ flag, instead: 'the kubelet would exit immediately' })),
 ]
 
 export const ownedKubeProxyFields: readonly OwnedField[] = [
-  { field: 'apiVersion', allowedValue: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
-  { field: 'kind', allowedValue: 'KubeProxyConfiguration', instead: document },
+  { field: 'apiVersion', allowedValue: 'kubeproxy.config.k8s.io/v1alpha1', instead: kindReason },
+  { field: 'kind', allowedValue: 'KubeProxyConfiguration', instead: kindReason },
   { field: 'clusterCIDR', instead: 'set spec.network.podSubnet' },
   {
     field: 'clientConnection.kubeconfig',
     allowedValue: '/var/lib/kube-proxy/kubeconfig.conf',
-    instead: files,
+    instead: pathReason,
   },
-  { field: 'healthzBindAddress', allowedValue: '0.0.0.0:10256', instead: ports },
+  { field: 'healthzBindAddress', allowedValue: '0.0.0.0:10256', instead: portReason },
   { field: 'hostnameOverride', allowedValue: '', instead: 'it is the name of the machine' },
 ]
 

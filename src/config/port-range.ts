@@ -10,6 +10,7 @@ export interface PortRange {
  */
 export const parsePortRange = (text: string): PortRange | undefined => {
   const match = /^(\d{1,5})-(\d{1,5})$/.exec(text.trim())
-  const [first, last] = [Number(match?.[1]), Number(match?.[2])]
+  const first = Number(match?.[1])
+  const last = Number(match?.[2])
   return match && first >= 1 && last <= 65_535 && first <= last ? { first, last } : undefined
 }

@@ -1,3 +1,6 @@
+// Schemas for records: the JSON files that quorate stores between runs, such as the last applied
+// `Cluster`. The user's cluster file has its own schema, in v1alpha1.ts.
+
 import { z } from 'zod'
 import {
   type BackupSettings,
@@ -91,7 +94,11 @@ const plugin = z.union([
   record<Plugin<'manifest'>>({ kind: z.literal('manifest'), path: text, text }),
 ])
 
-const entry = record<BalancedApiAddress>({ address: text, port: number, virtualRouterId: number })
+const additionalEndpoint = record<BalancedApiAddress>({
+  address: text,
+  port: number,
+  virtualRouterId: number,
+})
 
 type Service<Type> = Extract<HostedService, { type: Type }>
 
@@ -114,7 +121,7 @@ export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'
   endpoint: record<Cluster['endpoint']>({
     address: text,
     port: number,
-    also: z.array(entry).optional(),
+    also: z.array(additionalEndpoint).optional(),
     ...sections.endpoint,
   }),
   balancer: z.enum(balancerKinds),

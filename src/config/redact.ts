@@ -1,6 +1,9 @@
+// Keeps passwords and keys out of cluster file error messages, which end up in logs and bug
+// reports.
+
 import type { Problem } from '../model/problem.js'
 
-/** A name that announces a secret, also a misspelt one or one of another tool, up to its value. */
+/** Matches a key that suggests a secret value, including misspellings and other tools' names. */
 const secretName =
   /(?:pas+[wo]\w*|pass(?:phrase)?|pwd|secret\w*|token|credentials?|auth|(?:access|api|private)[-_]?key)["']?\s*[:=]|\bpassword\s/i
 
@@ -25,10 +28,7 @@ const redact = (text: string): string =>
 /** The keys of problem data that quote the user's input. */
 const userInputKeys = ['found', 'field', 'path']
 
-/**
- * A problem of a cluster file, without the passwords and keys that it would quote. Messages end up
- * in logs and bug reports.
- */
+/** Masks secrets in the user input that a problem quotes. */
 export const withoutSecrets = ({ data, at, ...rest }: Problem): Problem => ({
   ...rest,
   data: Object.fromEntries(
@@ -51,7 +51,7 @@ export const mayHoldSecret = (lines: readonly string[], lineNumber: number): boo
     .slice(0, lineNumber)
     .filter((text, i) => i === lineNumber - 1 || !/^[\s-]*(#|$)/.test(text))
 
-  // Lines without a name belong to the last name, even if they have lost their indentation.
+  // A line without a key continues the previous key's value, even if it has lost its indentation.
   const lastKeyIndex = precedingLines.findLastIndex((text) => /:(\s|$)/.test(text))
   const enclosingLines = precedingLines.splice(Math.max(0, lastKeyIndex))
   for (const text of precedingLines.toReversed()) {

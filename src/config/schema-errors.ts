@@ -1,3 +1,7 @@
+// Turns zod's schema issues for a cluster file into user-facing findings with hints, such as "did
+// you mean ...?". `root` is the whole parsed file. `atKey` positions a finding at the YAML key
+// instead of its value.
+
 import { z } from 'zod'
 import { findNearestWord } from '../base/nearest-word.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
@@ -150,10 +154,10 @@ const toFindings = (issue: Issue, root: unknown, parentPath: FieldPath = []): Fi
   const path: FieldPath = [...parentPath, ...(issue.path as (string | number)[])]
   const field = formatConfigPath(path) || 'the file'
   const value = getValueAt(root, path)
-  const secret = [path.slice(0, -1), path].find(
+  const secretPath = [path.slice(0, -1), path].find(
     (candidate) => findNearestFieldRow(candidate)?.type === secretType,
   )
-  if (secret && issue.code !== 'invalid_key') return [reportInvalidSecret(secret, root)]
+  if (secretPath && issue.code !== 'invalid_key') return [reportInvalidSecret(secretPath, root)]
 
   const reportOutOfRange = (actual: string, limit: string): Finding[] => [
     errorAt('value-out-of-range', path, {
@@ -167,8 +171,10 @@ const toFindings = (issue: Issue, root: unknown, parentPath: FieldPath = []): Fi
   const advice = findValueHint(toExplainPath(path), value)
   switch (issue.code) {
     case 'unrecognized_keys': {
-      const [knownNames, mapping] = [listFieldsAt(path, root), isMapping(value) ? value : {}]
+      const knownNames = listFieldsAt(path, root)
+      const mapping = isMapping(value) ? value : {}
       // Between braces, YAML reads what follows a comma in a password as a name without a value.
+      // Skip such keys, so that no message quotes them.
       const isRestOfPassword = (key: string): boolean =>
         key !== 'password' && mapping[key] === null && typeof mapping.password === 'string'
 
@@ -185,7 +191,7 @@ const toFindings = (issue: Issue, root: unknown, parentPath: FieldPath = []): Fi
     case 'invalid_type': {
       if (value === undefined) return [reportMissing(path, field)]
 
-      // A text in place of a mapping can be a login.
+      // A string in place of a mapping may be USER:PASSWORD, so do not quote it.
       const actual =
         typeof value === 'string' && typeNames[issue.expected] === 'a mapping'
           ? 'a text'

@@ -43,7 +43,8 @@ export const listLostFunctions = (
     losses.push('every API server')
   }
 
-  const [total, remaining] = [balancers(cluster).length, countRemaining(balancers(cluster))]
+  const total = balancers(cluster).length
+  const remaining = countRemaining(balancers(cluster))
   if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, total)) {
     const lost =
       remaining === 0

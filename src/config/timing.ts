@@ -1,3 +1,6 @@
+// The timing profiles that spec.timing selects: health check intervals, election timeouts and lease
+// durations. model/timing.ts documents each field.
+
 import type { Cluster, TimingName } from '../model/cluster.js'
 import { getProxyKind } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
@@ -22,9 +25,9 @@ const fast: Timing = {
   connectMs: 200,
   idleMs: 3_600_000,
   retries: 2,
-  // Not shorter than an election: until it is over, no API server can reach etcd, and those that
-  // recover in a moment must not be marked down. With 300 ms this happened, and all traffic went to
-  // the server whose member was frozen.
+  // readyCheckMs is not shorter than an election: until it is over, no API server can reach etcd,
+  // and those that recover in a moment must not be marked down. With 300 ms this happened, and all
+  // traffic went to the server whose member was frozen.
   etcd: { heartbeatMs: 50, electionMs: 500, readyCheckMs: 500, lookMs: 100, silentMs: 300 },
   // A leader that cannot renew its lease exits. With less time, or more frequent renewals, a slow
   // disk is enough for that.
@@ -63,7 +66,7 @@ const standard: Timing = {
   apiShutdownDelayMs: 5000,
 }
 
-/** Kubernetes' default. */
+/** The Kubernetes default of --node-monitor-grace-period. */
 const defaultGraceMs = 50_000
 
 const wideArea: Timing = {
@@ -101,10 +104,8 @@ const nodeLocalIntervalFactor = 4
 
 /** Predictions and checks follow the user's flags for etcd's elections. */
 const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timing => {
-  const [heartbeat, election] = [
-    Number(flags['heartbeat-interval']),
-    Number(flags['election-timeout']),
-  ]
+  const heartbeat = Number(flags['heartbeat-interval'])
+  const election = Number(flags['election-timeout'])
   if (!heartbeat && !election) return timing
 
   const { heartbeatMs, electionMs, readyCheckMs } = timing.etcd

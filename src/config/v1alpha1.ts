@@ -1,3 +1,6 @@
+// The cluster file's schema (its "wire" format). `default` values here are only documentation:
+// convert.ts applies them. `sections` adds the fields declared in model/settings and by features.
+
 import { z } from 'zod'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
 import { jumpPattern } from '../model/login.js'

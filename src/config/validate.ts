@@ -133,6 +133,6 @@ const rules: readonly Rule[] = [
   knownVersion,
 ]
 
-/** Checks rules across fields. All fields must be valid. */
+/** Runs all cross-field rules on a cluster file that has passed schema validation. */
 export const validate = (subject: ValidationInput): Finding[] =>
   rules.flatMap((rule) => rule(subject))

@@ -3,7 +3,8 @@ import { knownVersions, parseVersion } from './versions.js'
 
 /** Positive if `a` is newer than `b`. */
 export const compareVersions = (a: string, b: string): number => {
-  const [versionA, versionB] = [parseVersion(a), parseVersion(b)]
+  const versionA = parseVersion(a)
+  const versionB = parseVersion(b)
   return versionA.minor - versionB.minor || versionA.patch - versionB.patch
 }
 
@@ -34,7 +35,8 @@ export const findVersionChangeProblem = (
   to: string,
   isRollback: boolean,
 ): Problem | undefined => {
-  const [current, target] = [parseVersion(from), parseVersion(to)]
+  const current = parseVersion(from)
+  const target = parseVersion(to)
   const distance = target.minor - current.minor
   if (distance > 1 || distance < -1) {
     const between = `v1.${current.minor + Math.sign(distance)}`

@@ -1,9 +1,13 @@
+// The Kubernetes versions that quorate supports. Any patch of a supported minor version can run. A
+// few are "pinned": their digests are committed in bundle/.
+
 /** A version of Kubernetes whose sources and releases have digests in bundle/. */
 export interface PinnedVersion {
   /** Directory in bundle/ with the go.mod of its binaries. */
   module: string
   /** Time of the release: the build date that its binaries report. */
   released: string
+  /** Version of agnhost, the Kubernetes test server that probes use. */
   agnhost: string
 }
 
@@ -31,7 +35,9 @@ interface MinorVersion {
   removedApis: readonly string[]
 }
 
-/** Earlier minor versions are for clusters that were taken over, on their way to this one. */
+/**
+ * Older minor versions are supported only so that taken-over clusters can be upgraded to this one.
+ */
 export const firstCurrentMinor = 34
 
 /** A cluster can run every patch of these minor versions. */
@@ -71,8 +77,8 @@ export const isSupported = (version: string): boolean =>
   supportedMinors.includes(parseVersion(version).minor)
 
 /**
- * The components for a supported version, or an older one that is only observed. For one that is
- * not pinned, the fields of `PinnedVersion` are those of `base`.
+ * Details of a supported version. A version that is not pinned gets the `PinnedVersion` fields of
+ * its `base`. An older version, as in an observed cluster, is treated as the oldest supported one.
  */
 export const getVersionDetails = (version: string): PinnedVersion & MinorVersion => {
   const minor = minorVersions[Math.max(parseVersion(version).minor, Math.min(...supportedMinors))]

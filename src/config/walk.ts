@@ -1,3 +1,6 @@
+// Walks a parsed YAML value together with its zod schema. The value may be invalid, so unions are
+// resolved to their closest variant.
+
 import { z } from 'zod'
 import type { FieldPath } from './finding.js'
 
@@ -77,10 +80,7 @@ export const listVariantsAt = (
 
 export type LeafMapper = (value: unknown, schema: Schema, path: FieldPath) => unknown
 
-/**
- * A copy of a value, in which `map` has replaced everything that the schema does not divide
- * further. The value may be invalid.
- */
+/** Copies a value, applying `map` to each leaf: a value for which the schema has no children. */
 export const mapLeaves = (
   declaredSchema: Schema | undefined,
   value: unknown,

@@ -1,3 +1,6 @@
+// Deadline arithmetic on two clocks. The monotonic clock stops while the machine is suspended, but
+// a lease keeps expiring, so the boot clock is consulted too.
+
 import type { Instant } from '../base/clock.js'
 
 /** The time between two instants, by the monotonic or the boot clock, whichever advanced more. */

@@ -1,3 +1,7 @@
+// `quorate elect`: campaigns for a lock in a store (etcd or a Kubernetes Lease), and runs the
+// user's command (COMMAND) only while holding it. One period of holding the lock is a "term". The
+// "guard" is a watchdog process that kills COMMAND before the lease can expire.
+
 import { readClock } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { EtcdError } from '../client/etcd-error.js'
@@ -17,9 +21,12 @@ export interface ElectOptions {
   lock: Lock
   /** Name of the lock, for messages and for COMMAND. */
   name: string
+  /** This process's identity in the election. */
   claimant: ElectionCandidate
   ttlMs: number
+  /** Time between SIGTERM and SIGKILL when the lease is about to expire. */
   graceMs?: number
+  /** Time between SIGTERM and SIGKILL after a requested stop. */
   stopTimeoutMs: number
   command: readonly string[]
   env: NodeJS.ProcessEnv
@@ -48,12 +55,12 @@ const isPermanentError = (error: unknown): boolean => {
   if (error instanceof ApiError && permanentHttpStatuses.includes(error.status)) return true
   if (error instanceof EtcdError && permanentEtcdCodes.includes(error.codeName)) return true
 
+  // Codes Q79xx are the problems of `quorate elect` itself, such as invalid credentials.
   return error instanceof ProblemError && error.problem.code.startsWith('Q79')
 }
 
 /**
- * Implements `quorate elect`: campaigns for a lock, and runs the user's command (COMMAND) only
- * while holding it. Continues until COMMAND exits (with `keep`, forever) or `signal` aborts.
+ * Runs the election until COMMAND exits (with `keep`, forever) or `signal` aborts.
  * Returns how COMMAND exited, or undefined if it was not running.
  *
  * Retries while the store is unreachable. Throws elected-command-not-started,
@@ -70,7 +77,7 @@ class Elector {
   #lastHolderKey = ''
   #hasStoreResponded = false
   #hasWrittenStatus = false
-  #hasWarned = false
+  #hasWarnedOfNoDeathSignal = false
 
   constructor(options: ElectOptions) {
     const { env, hooks, emit } = options
@@ -127,8 +134,8 @@ class Elector {
   #spawnGuard(): Guard {
     const guard = new Guard()
     guard.on('message', (message) => {
-      if (message.say !== 'ready' || message.deathSignal || this.#hasWarned) return
-      this.#hasWarned = true
+      if (message.say !== 'ready' || message.deathSignal || this.#hasWarnedOfNoDeathSignal) return
+      this.#hasWarnedOfNoDeathSignal = true
       this.#options.emit({ type: 'no-death-signal' })
     })
 

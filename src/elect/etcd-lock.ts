@@ -174,8 +174,8 @@ export class EtcdLock implements Lock {
       )
       const holder = kv && parseLockValue(kv)
       if (holder && holder.instance === candidate.instance && holder.leaseId) {
-        // An earlier transaction of this process succeeded, but its response was lost. COMMAND is
-        // not running, so revoking is safe.
+        // An earlier transaction of this process succeeded, but its response was lost. The elected
+        // command is not running, so revoking is safe.
         await this.#revoke(holder.leaseId)
         continue
       }

@@ -7,11 +7,16 @@ export type ElectEvent =
   | { type: 'unreachable'; endpoint: string; reason: string }
   | { type: 'elected'; token: string; ttlMs: number }
   | { type: 'started'; pid: number }
-  /** `getMsUntil` is the time until COMMAND gets SIGTERM. */
+  /** `leftMs` is the time until COMMAND gets SIGTERM. */
   | { type: 'renewal-failed'; endpoint: string; reason: string; leftMs: number }
+  /** The guard, a watchdog process, has signalled COMMAND. */
   | {
       type: 'ending'
       signal: 'SIGTERM' | 'SIGKILL'
+      /**
+       * asked: a requested stop. deadline: the lease is about to expire. alone: the elector has
+       * exited. leftover: COMMAND has exited, but left processes behind.
+       */
       why: 'asked' | 'deadline' | 'alone' | 'leftover'
     }
   | { type: 'ended'; code: number | null; signal: string | null }

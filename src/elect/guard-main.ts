@@ -1,3 +1,8 @@
+// The guard: a watchdog process between `quorate elect` (the elector) and the user's command
+// (COMMAND). It starts COMMAND, and stops it when the lease expires, the elector requests it, or
+// the elector exits. A frozen elector cannot stop anything, so the guard relies only on the last
+// deadline, on a clock that both share.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
@@ -20,19 +25,14 @@ import {
   terminateProcessTree,
 } from './processes.js'
 
-/**
- * The guard is a small watchdog process between the elector and the user's command (COMMAND), in
- * its own session. It starts COMMAND, and stops it when the lease expires, the elector requests it,
- * or the elector exits. A frozen elector cannot stop anything, so the guard relies only on the last
- * deadline, on a clock that both share. If the guard dies, the kernel kills COMMAND (PDEATHSIG).
- */
-
+/** The pipe to the elector. guard-message.ts defines the protocol. */
 const elector = new Socket({ fd: 3, readable: true, writable: true })
 
 const send = (message: FromGuard): void => {
   if (!elector.destroyed) elector.write(encodeGuardMessage(message))
 }
 
+/** Makes the kernel kill COMMAND if the guard dies (PDEATHSIG). */
 const deathSignalPrefix = ['setpriv', '--pdeathsig', 'KILL', '--']
 
 /**
@@ -49,6 +49,7 @@ let isElectorGone = false
 let exitStatus: { code: number | null; signal: NodeJS.Signals | null } | undefined
 let isFinished = false
 let termSent = false
+/** The end of the grace period after SIGTERM. The lease's `deadlines.killAt` applies too. */
 let killAt: Instant | undefined
 let killSent = false
 let exitedOnItsOwn = false

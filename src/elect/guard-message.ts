@@ -1,3 +1,6 @@
+// The protocol between `quorate elect` (the elector) and its guard: the watchdog process that runs
+// the user's command (COMMAND). `say` is the message type.
+
 import type { Instant } from '../base/clock.js'
 
 /** When the guard signals COMMAND, unless the elector extends the deadlines first. */
@@ -14,6 +17,7 @@ export type ToGuard =
       say: 'start'
       command: string[]
       env: Record<string, string>
+      /** A `NAME=value` environment entry that identifies COMMAND's descendants. */
       mark: string
       graceMs: number
       deadlines: Deadlines
@@ -37,6 +41,10 @@ export type FromGuard =
   | {
       say: 'signalled'
       signal: 'SIGTERM' | 'SIGKILL'
+      /**
+       * asked: a requested stop. deadline: the lease is about to expire. alone: the elector has
+       * exited. leftover: COMMAND has exited, but left processes behind.
+       */
       why: 'asked' | 'deadline' | 'alone' | 'leftover'
     }
   /** All of COMMAND's processes have exited. */

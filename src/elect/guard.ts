@@ -1,3 +1,6 @@
+// Spawns and supervises the guard (guard-main.ts): the watchdog process through which `quorate
+// elect` runs the user's command (COMMAND).
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
@@ -32,14 +35,20 @@ export interface ElectedCommandExit {
   late?: boolean
 }
 
+/** How long the guard may overrun a requested stop before the elector kills COMMAND itself. */
+const stopToleranceMs = 200
+/** A guard that is this far past a deadline is considered hung. */
+const guardHungAfterMs = 500
+
 /**
- * The elector's handle on a guard process (see guard-main.ts), which runs COMMAND once. If the
+ * A handle on one guard process, which runs COMMAND once. If the
  * guard dies or hangs, this class kills COMMAND itself. Emits 'message' for each guard message.
  * `ended` resolves when all of COMMAND's processes have exited, for whatever reason.
  */
 export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   readonly #process: ChildProcess
   readonly #channel: Duplex
+  /** An environment entry that identifies COMMAND's descendants, even outside its process group. */
   readonly #mark = `QUORATE_TERM=${randomUUID()}`
   #deadlines: Deadlines | undefined
   #stopDeadlineMs: number | undefined
@@ -182,10 +191,12 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
     // Killing the group takes a single call. The search for other processes follows only if the
     // guard does not react.
-    if (this.#processTree && (pastKillDeadlineMs > 0 || pastStopDeadlineMs > 200)) {
+    if (this.#processTree && (pastKillDeadlineMs > 0 || pastStopDeadlineMs > stopToleranceMs)) {
       signalGroup(this.#processTree, 'SIGKILL')
     }
-    if (Math.max(pastKillDeadlineMs, pastStopDeadlineMs - 200) > 500) this.#killWithoutGuard()
+
+    const overdueMs = Math.max(pastKillDeadlineMs, pastStopDeadlineMs - stopToleranceMs)
+    if (overdueMs > guardHungAfterMs) this.#killWithoutGuard()
   }
 
   #killWithoutGuard(): void {
@@ -193,7 +204,7 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
       return
     }
 
-    // COMMAND is dead, but the guard does not report it: it hangs.
+    // COMMAND is dead. If the guard does not report that soon, kill it too, which resolves `ended`.
     setTimeout(() => {
       if (!this.#isFinished) this.#process.kill('SIGKILL')
     }, 300).unref()

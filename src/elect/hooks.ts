@@ -8,8 +8,8 @@ export type HookCommands = Partial<Record<HookName, string>>
 const hookTimeoutMs = 10_000
 
 /**
- * Runs the user's hooks after changes: `sh -c`, in the order of the changes, at most 10 s each. A
- * failed hook is reported and has no effect on the election.
+ * Runs the user's hooks after leadership changes: `sh -c`, in the order of the changes, at most 10
+ * s each. A failed hook is reported and has no effect on the election.
  */
 export class Hooks {
   #queue: Promise<void> = Promise.resolve()

@@ -1,3 +1,6 @@
+// Reads the API server address and credentials for `quorate elect`, from a kubeconfig or from the
+// pod's service account.
+
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'

@@ -143,8 +143,8 @@ export class KubernetesLock implements Lock {
     }
 
     const { holder } = this.#observation
-    // If this process is the holder, the response to its write was lost. COMMAND is not running, so
-    // the lock counts as free.
+    // If this process is the holder, the response to its write was lost. The elected command is not
+    // running, so the lock counts as free.
     if (!holder || holder.instance === this.#options.claimant.instance) {
       return { holder: undefined, leftMs: 0 }
     }

@@ -1,3 +1,6 @@
+// Builds and parses the Lease objects of `KubernetesLock`. Annotations add the holder's unique
+// instance id and its fencing token to the standard fields.
+
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { problemError } from '../model/problem.js'
 import type { ElectionCandidate, Holder } from './lock.js'

@@ -1,3 +1,6 @@
+// The lock behind `quorate elect`, which runs the user's command (COMMAND) on one machine at a
+// time. Its store is etcd (etcd-lock.ts) or a Kubernetes Lease (kubernetes-lock.ts).
+
 import type { Instant } from '../base/clock.js'
 
 /** A participant in the election. */

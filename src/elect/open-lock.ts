@@ -1,3 +1,5 @@
+// Validates the flags of `quorate elect`, and creates the etcd or Kubernetes lock from them.
+
 import { randomUUID } from 'node:crypto'
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -159,7 +161,10 @@ export const openLock = (
   return openKubernetesLock(location, readAccess, candidate, ttlMs)
 }
 
-/** Checks that COMMAND exists before the election starts. Throws elected-command-not-started. */
+/**
+ * Checks that the user's command exists before the election starts. Throws
+ * elected-command-not-started.
+ */
 export const resolveElectedCommand = (
   command: string,
   env: Readonly<Record<string, string | undefined>>,

@@ -1,3 +1,7 @@
+// If `quorate elect` is killed together with its watchdog process (the guard), processes of the
+// user's command (COMMAND) may run on without the lock. The next run finds them by their
+// environment and kills them.
+
 import {
   isDeadProcess,
   listAllPids,
@@ -13,8 +17,7 @@ export const buildGuardMarker = (): string =>
   `${guardVariable}${process.pid}:${readProcStat(process.pid)?.startTime ?? ''}`
 
 /**
- * Finds local processes that were started under this lock and whose guard no longer exists. This
- * happens when the guard is killed together with its elector.
+ * Finds local processes that were started under this lock and whose guard no longer exists.
  */
 export const findOrphanPids = (lockName: string): number[] =>
   listAllPids().filter((pid) => {

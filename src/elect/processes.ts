@@ -1,3 +1,6 @@
+// Finds, through /proc, and signals all processes of the command that `quorate elect` runs
+// (COMMAND), including those that left its process group.
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { discardError } from '../base/trace.js'
 

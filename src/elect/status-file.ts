@@ -2,8 +2,8 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { problemError } from '../model/problem.js'
 
 /**
- * The state of an elector, for COMMAND and for monitoring. The wall-clock times are for people;
- * scripts should compare `leaseEndsBootMs`.
+ * The state of `quorate elect`, for the user's command (COMMAND) and for monitoring. The wall-clock
+ * times are for people; scripts should compare `leaseEndsBootMs`.
  */
 export interface ElectStatus {
   lock: string

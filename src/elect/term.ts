@@ -1,3 +1,7 @@
+// One term of `quorate elect` as the leader: a watchdog process (the guard) starts the user's
+// command (COMMAND), and the lock is renewed until all of its processes have exited. Only then is
+// the lock released.
+
 import { type Instant, readClock } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { addToInstant, getMsBetween, getMsUntil } from './clock.js'
@@ -31,6 +35,7 @@ export interface TermOptions {
 
 export interface TermResult {
   ending: ElectedCommandExit
+  /** Set if the lock was lost: the store said so ('taken'), or no renewal succeeded in time. */
   lost?: 'taken' | 'not renewed'
   /** Whether COMMAND exited on its own, without a signal from quorate. */
   exitedOnItsOwn: boolean
@@ -42,8 +47,7 @@ const calculateDeadlines = (renewedAt: Instant, timing: ElectTiming): Deadlines 
 })
 
 /**
- * Runs one term as the leader: the guard starts COMMAND, and the lock is renewed until all of
- * COMMAND's processes have exited. Only then is it released. Every deadline counts from the start
+ * Runs the term to its end. Every deadline counts from the start
  * of the last successful renewal, because the store cannot expire the lease earlier than one TTL
  * after that, however long the response took.
  */

@@ -1,7 +1,7 @@
 import { discardError } from '../base/trace.js'
 
 /**
- * Runs `watch` with a signal that aborts after `getSectionTimeoutMs`. The timeout is not an error: the caller
+ * Runs `watch` with a signal that aborts after `timeoutMs`. The timeout is not an error: the caller
  * just checks again. Rejects if `watch` fails otherwise, or if `parentSignal` aborts.
  */
 export const runTimedWatch = async (

@@ -1,3 +1,6 @@
+// When `quorate elect` renews its lease, and when it stops the user's command (COMMAND) if the
+// renewals fail.
+
 import { problemError } from '../model/problem.js'
 
 /**

@@ -1,3 +1,6 @@
+// Finds failures that an API server's /readyz does not show: broken admission webhooks, unavailable
+// aggregated APIs, missing RBAC permissions and deleted objects.
+
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'

@@ -1,3 +1,6 @@
+// Tests each node's route to the API: connects repeatedly from the node, and identifies the API
+// server behind each connection by the serial number of its certificate.
+
 import { X509Certificate } from 'node:crypto'
 import { describeError } from '../base/describe-error.js'
 import { splitPemBlocks } from '../base/pem.js'
@@ -56,6 +59,7 @@ export const parseApiRoute = (
     if (status === '200') {
       servers.add(server ?? 'an unknown server')
     } else if (status === '000') {
+      // curl prints 000 if it got no HTTP response.
       failures.push(errorWords.join(' ') || 'no response')
     } else {
       failures.push(server ? `HTTP ${status} of ${server}` : `HTTP ${status}`)

@@ -45,13 +45,13 @@ export class ApiServerPool {
   ) {}
 
   /**
-   * Returns the first successful response, or throws the last error. With `nextAfterMs` 0, all
+   * Returns the first successful response, or throws the last error. With `failoverAfterMs` 0, all
    * servers are queried at once.
    */
   request<T>(
     request: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
     signal?: AbortSignal,
-    nextAfterMs = slowResponseMs,
+    failoverAfterMs = slowResponseMs,
   ): Promise<T> {
     const serverCount = this.servers.length
     const abortController = new AbortController()
@@ -84,9 +84,10 @@ export class ApiServerPool {
         const attempt = startedCount
         const isCurrent = (): boolean => startedCount === attempt && !abortController.signal.aborted
 
+        // While the request is pending, poll /readyz. Keep waiting as long as this server is ready.
         const failOverUnlessReady = async (deadlineMs: number): Promise<void> => {
           const ready =
-            nextAfterMs > 0 &&
+            failoverAfterMs > 0 &&
             (await isReady(client, deadlineMs + this.linkMs(), abortController.signal))
           if (!isCurrent()) return
 
@@ -103,8 +104,8 @@ export class ApiServerPool {
         }
 
         if (startedCount < serverCount) {
-          const onSlowResponse = nextAfterMs > 0 ? waitForLinkLatency : failOverUnlessReady
-          timer = setTimeout(onSlowResponse, nextAfterMs, firstReadyzTimeoutMs)
+          const onSlowResponse = failoverAfterMs > 0 ? waitForLinkLatency : failOverUnlessReady
+          timer = setTimeout(onSlowResponse, failoverAfterMs, firstReadyzTimeoutMs)
         }
 
         request(client, abortController.signal).then(

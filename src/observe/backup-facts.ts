@@ -19,9 +19,11 @@ export const observeBackups = async (
   const readField = (key: string): string | undefined =>
     new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
 
-  const [since, newest, testRestore, outcome] = ['since', 'newest', 'proven', 'outcome'].map(
-    readField,
-  )
+  const since = readField('since')
+  const newest = readField('newest')
+  const testRestore = readField('proven')
+  const outcome = readField('outcome')
+
   return {
     machine: machine.name,
     ...(since ? { sinceMs: Number(since) * 1000 } : {}),

@@ -1,3 +1,6 @@
+// Reads the state of a load balancer machine: its proxy (haproxy or nginx), its virtual IP manager
+// (keepalived or Pacemaker), and the virtual IPs that it holds.
+
 import { describeError } from '../base/describe-error.js'
 import { adminSocket, parseHaproxyBackends } from '../client/haproxy.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -39,7 +42,10 @@ export const buildBalancerScript = (cluster: Cluster, machine: string): string =
   })
 }
 
-/** The proxy of an observed cluster may have further backends, and other names for the servers. */
+/**
+ * In an observed cluster (one that quorate did not build), the proxy may have other backends and
+ * its own server names. Keeps only the API backend, and maps its servers to machine names.
+ */
 const withApiBackendsOnly = (
   observation: BalancerObservation,
   { observed }: Cluster,

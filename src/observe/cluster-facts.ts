@@ -1,3 +1,7 @@
+// Takes a snapshot of a cluster for the health checks. Facts are collected in groups ("parts", see
+// parts.ts), and merged into `Observed` (machines and core components) and `Live` (all further
+// facts). `unseen` has the error of each part that could not be collected.
+
 import { setMaxListeners } from 'node:events'
 import type { TlsIdentity } from '../client/transport.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -43,7 +47,10 @@ const withoutListenerLimit = (signal: AbortSignal): AbortSignal => {
   return derivedSignal
 }
 
-/** All machines are queried at once, so in a large cluster the responses queue up locally. */
+/**
+ * All machines are queried at once, so in a large cluster the responses queue up locally, and
+ * deadlines must allow for that.
+ */
 const getQueueDelayMs = ({ machines }: Cluster): number => Math.max(0, machines.length - 10) * 100
 
 export const buildPartContext = (

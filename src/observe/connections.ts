@@ -105,7 +105,9 @@ export const dialEndpoint = (cluster: Cluster, dial: Dial): Dial => {
   return (_host, _port, options) => dial(endpoint.address, endpoint.port, options)
 }
 
-/** A lost packet makes a handshake much longer than this. */
+/**
+ * Caps the estimate, because a handshake with a lost packet takes much longer than a round trip.
+ */
 const maxRoundTripMs = 300
 
 /**

@@ -56,7 +56,9 @@ const observeMember = async (
 
 const isReachableVoter = ({ reachable, isLearner }: EtcdFacts): boolean => reachable && !isLearner
 
-/** A compaction during the comparison makes it useless. It is rare, so the next one succeeds. */
+/**
+ * A compaction during hashing makes the hashes incomparable. That is rare, so one retry is enough.
+ */
 const hashAttempts = 2
 
 /**

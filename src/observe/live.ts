@@ -27,22 +27,27 @@ export interface Live {
   dnsScale?: number
   nodeServices?: NodeServices[]
   startup?: StartupFacts[]
-  /** The findings of observe/api-health.ts. */
+  /** Errors of dry-run creates, for example from a broken admission webhook. */
   blockedWrites?: string[]
+  /** Aggregated APIs (APIServices) that are unavailable. */
   deadExtensions?: string[]
   unreadyAddons?: string[]
+  /** RBAC permissions that the scheduler or a controller needs but does not have. */
   missingPermissions?: string[]
+  /** Objects that quorate installs and that are missing from the cluster. */
   deletedObjects?: string[]
   /** Ids of the etcd members that respond, although the file does not name them. */
   otherMembers?: string[]
   /** Results of connecting to the API from each node. */
   entries?: ApiRouteFacts[]
   endpointName?: EndpointNameFacts
-  /** The web server with an address from the pool, requested from outside the cluster. */
+  /** The web server with an address from the MetalLB pool, requested from outside the cluster. */
   web?: WebResponse
 }
 
-/** The lists are absent if the machine does not respond. */
+/**
+ * Whether a machine would survive a reboot. The lists are absent if the machine does not respond.
+ */
 export interface StartupFacts {
   machine: string
   /** What would fail at its next boot. */
@@ -54,7 +59,10 @@ export interface StartupFacts {
   error?: string
 }
 
-/** Each result is `ok`, `no-route` or what failed. Absent if the machine does not respond. */
+/**
+ * Tests of kube-proxy, a Service and DNS from a node. Each result is `ok`, `no-route` or what
+ * failed. Absent if the machine does not respond.
+ */
 export interface NodeServices {
   node: string
   proxy?: string
@@ -73,7 +81,7 @@ export interface CertificateFileFacts {
 
 export interface EtcdDiskFacts {
   machine: string
-  /** Number of changes in the last 10 minutes that took longer than a second. */
+  /** Number of writes in the last 10 minutes that took longer than a second. */
   slow: number
   longestMs: number
 }

@@ -1,3 +1,6 @@
+// Collects a machine's facts (OS, resources, addresses, file digests, systemd units, clock skew)
+// with one shell script, and parses its `TAG VALUE` output.
+
 import { toGoArch } from '../base/architecture.js'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
@@ -107,6 +110,7 @@ const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
       facts.resolvConf = value
       break
     case 'online':
+      // The kernel's list of online CPUs.
       facts.cpus = countCpus(value)
       break
     case 'memory':
@@ -130,6 +134,7 @@ const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
       facts.files[value] = 'present'
       break
     case 'large': {
+      // A large file is identified by its size instead of a digest.
       const [, size, path] = /^(\d+) (.*)$/.exec(value) ?? []
       if (size && path) facts.files[path] = `size-${size}`
       break

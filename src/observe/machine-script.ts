@@ -31,6 +31,7 @@ export const buildMachineScript = ({
     present: exists.join('\n'),
     written: written.join('\n'),
     units: units.join('\n'),
+    // The units of the virtual IP manager: keepalived or Pacemaker.
     managing: units
       .filter((unit) => managers.some((manager) => manager.units.includes(unit)))
       .join(' '),

@@ -1,3 +1,5 @@
+// Reduces Kubernetes Nodes, Pods and Leases to the facts that health checks read.
+
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { LeaseFacts, NodeFacts, PodFacts } from '../model/observed.js'
 
@@ -23,7 +25,7 @@ interface NodeObject extends KubernetesObject {
   }
 }
 
-/** Taints that Kubernetes and quorate set for a node in trouble or in maintenance. */
+/** Taints that Kubernetes and quorate set while a node is unhealthy or in maintenance. */
 const transientTaint = /^(node\.kubernetes\.io|quorate\.dev)\//
 
 const pressureCondition = /^((Disk|Memory|PID)Pressure|NetworkUnavailable)$/

@@ -1,3 +1,6 @@
+// The collectors of cluster facts. A "part" is a group of facts that is collected as a unit. Each
+// health check lists the parts that it needs, so nothing else is polled while waiting for it.
+
 import { X509Certificate } from 'node:crypto'
 import type { PeerCertificate } from 'node:tls'
 import { describeError } from '../base/describe-error.js'
@@ -42,10 +45,6 @@ import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './res
 import { observeStartup } from './startup.js'
 import { queryTestWebServer } from './web.js'
 
-/**
- * A group of facts that is collected as a unit. Each check lists the parts that it needs, so that
- * nothing else is polled while waiting for it.
- */
 export type Part =
   | 'machines'
   | 'etcd'
@@ -59,21 +58,21 @@ export type Part =
   | 'nodes'
   | 'pods'
   | 'api-addresses'
-  | 'budgets'
+  | 'budgets' // PodDisruptionBudgets
   | 'certificates'
   | 'certificate-files'
   | 'backups'
   | 'probes'
   | 'node-services'
   | 'dns-scale'
-  | 'startup'
-  | 'writes'
-  | 'extensions'
+  | 'startup' // what would fail at a machine's next boot
+  | 'writes' // dry-run creates, which test admission
+  | 'extensions' // aggregated APIs
   | 'addons'
   | 'permissions'
-  | 'objects'
-  | 'web'
-  | 'entries'
+  | 'objects' // quorate's own objects that were deleted
+  | 'web' // the test Service of type LoadBalancer
+  | 'entries' // each node's route to the API
   | keyof typeof featureParts
 
 export interface PartContext {

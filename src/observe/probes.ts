@@ -1,3 +1,6 @@
+// Tests pod networking, Services and DNS from inside the cluster. The "probes" are the pods of
+// quorate's agnhost DaemonSet (not kubelet probes), which open connections on request.
+
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { describeError } from '../base/describe-error.js'
 import type { CallOptions } from '../client/http.js'
@@ -19,7 +22,7 @@ export const listProbedMachines = (cluster: Cluster): MachineSpec[] =>
   workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
 
 interface ConnectionTest {
-  what: ProbeResponse['targetKind']
+  targetKind: ProbeResponse['targetKind']
   target: string
   host: string
   port: number
@@ -42,7 +45,7 @@ const runConnectionTest = async (
     tries: '1',
   })
 
-  const identity = { node: pod.node ?? '', targetKind: test.what, target: test.target }
+  const identity = { node: pod.node ?? '', targetKind: test.targetKind, target: test.target }
   try {
     const response = await client.proxyPod(
       { namespace: pod.namespace, name: pod.name, port: probePort },
@@ -82,7 +85,7 @@ const listConnectionTests = (
   services: readonly string[],
 ): ConnectionTest[] => [
   {
-    what: 'name',
+    targetKind: 'name',
     target: 'kubernetes.default',
     host: 'kubernetes.default',
     port: 443,
@@ -93,7 +96,7 @@ const listConnectionTests = (
   },
   ...[nextPod?.ip ?? [], nextPod?.ipv6 ?? []].flat().map(
     (host): ConnectionTest => ({
-      what: 'pod',
+      targetKind: 'pod',
       target: `${nextPod?.node} (${host})`,
       host,
       port: probePort,
@@ -103,7 +106,7 @@ const listConnectionTests = (
   ),
   ...services.map(
     (host): ConnectionTest => ({
-      what: 'service',
+      targetKind: 'service',
       target: `${probeName}.${probeNamespace}${host.includes(':') ? ' (IPv6)' : ''}`,
       host,
       port: 80,
@@ -163,11 +166,11 @@ export const queryProbes = async (
   const tests = pods.flatMap((pod, index) => {
     const nextPod = pods[(index + 1) % pods.length]
     return listConnectionTests(nextPod === pod ? undefined : nextPod, podNames, services)
-      .filter((test) => test.what !== 'name' || hasCoredns(cluster))
-      .map((test) => ({ pod, dial: test }))
+      .filter((test) => test.targetKind !== 'name' || hasCoredns(cluster))
+      .map((test) => ({ pod, test }))
   })
 
-  return await mapWithConcurrency(tests, maxConcurrentTests, ({ pod, dial: test }) =>
+  return await mapWithConcurrency(tests, maxConcurrentTests, ({ pod, test }) =>
     runConnectionTest(client, pod, test, options),
   )
 }

@@ -1,3 +1,6 @@
+// Detects the user's admission policies and NetworkPolicies that block quorate's test pods, so that
+// checks can tell a deliberate restriction from a broken cluster.
+
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { type ApiError, parseApiError } from '../client/kubernetes-error.js'

@@ -1,3 +1,6 @@
+// Finds out, without rebooting, what would fail at a machine's next boot (`boot`), and which
+// running components differ from their files on disk (`stale`).
+
 import { parse } from 'yaml'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
@@ -44,6 +47,7 @@ const managedNodeFiles = [
   ...['/var/lib/kubelet/pki/kubelet.crt', '/var/lib/kubelet/pki/kubelet.key'],
 ]
 
+/** A node taken over from kubeadm (`keep`) still has its original binaries. */
 const listNodeFiles = ({ keep }: MachineSpec): string[] => [
   ...(keep ? [keep.kubelet] : managedNodeFiles),
   kubeletConfigPath,
@@ -163,7 +167,7 @@ const findMissingCniPlugins = (
 
 /**
  * Certificate renewal stops these components, and waits up to two minutes for them to return
- * (guest/steps/reload-kubeconfigs.sh).
+ * (guest/steps/reload-kubeconfigs.sh), so they are not reported as stopped during a renewal.
  */
 const restartedByRenewal = ['kube-controller-manager', 'kube-scheduler']
 
@@ -280,10 +284,7 @@ export const parseStartup = (
 /** Extra time for the script, which runs the configuration validators of several components. */
 const validatorTimeoutMs = 8000
 
-/**
- * Finds out what would fail at a machine's next boot, and which of its running components differ
- * from their files. Throws only the reason of the caller's signal.
- */
+/** A failure is returned in `error`. Throws only if `signal` aborts. */
 export const observeStartup = async (
   target: Pick<Machine, 'sh'>,
   cluster: Cluster,

@@ -1,3 +1,6 @@
+// Tests MetalLB end to end: requests quorate's test Service of type LoadBalancer from outside the
+// cluster.
+
 import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
@@ -72,10 +75,7 @@ const findAnnouncingNode = (items: readonly unknown[]): string | undefined =>
       (b.metadata.creationTimestamp ?? '').localeCompare(a.metadata.creationTimestamp ?? ''),
     )[0]?.status?.node
 
-/**
- * Requests the web server of the address pool from outside the cluster. Throws if its Service
- * cannot be read.
- */
+/** A failed request is returned as `ok: false`. Throws if the Service cannot be read. */
 export const queryTestWebServer = async (
   client: KubernetesClient,
   dial: Dial,

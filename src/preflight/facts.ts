@@ -47,10 +47,11 @@ export interface HostFacts {
   rebootsAt?: string
   addresses: Record<string, string[]>
   ipv6Addresses?: Record<string, string[]>
-  /** Hardware address of another machine with the second virtual IP. */
+  /** MAC address of another machine that has the IPv6 virtual IP. */
   ipv6VirtualIpHolder?: string
   /** MTU of each interface. */
   mtu: Record<string, number>
+  /** Required kernel modules that are not available. */
   missingModules: string[]
   missingPrograms: string[]
   activeUnits: string[]
@@ -59,7 +60,10 @@ export interface HostFacts {
   listeners: { address: string; port: number; program: string }[]
   /** Processes that listen on a UDP port. */
   udpListeners?: HostFacts['listeners']
-  /** Evidence that the user already runs the virtual IP manager for another purpose. */
+  /**
+   * Evidence that the user already runs the virtual IP manager (keepalived or Pacemaker) for
+   * another purpose.
+   */
   otherUse?: string
   /** Firewall chains that may drop packets, and to which quorate can add rules. */
   filters: string[]

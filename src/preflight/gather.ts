@@ -1,3 +1,6 @@
+// Collects the input of the preflight rules: each new host's facts, and the results of connection
+// tests between the hosts.
+
 import { fallBackTo } from '../base/trace.js'
 import { getIpv6Address } from '../features/dual-stack/model.js'
 import { proxyModules } from '../features/proxy-mode/model.js'
@@ -27,8 +30,8 @@ import { diskNeeds } from './rules/resources.js'
 const scriptTimeoutMs = 60_000
 
 /**
- * Kernel modules that containerd, kube-proxy and the pod network require. The path exists if the
- * module is loaded or built in.
+ * Kernel modules that containerd, kube-proxy and the pod network require. Each entry is
+ * MODULE:PATH, where the path exists if the module is loaded or built in.
  */
 const listRequiredModules = (cluster: Cluster, machine: MachineSpec): string[] => [
   'overlay:/sys/module/overlay',
@@ -69,9 +72,13 @@ export const gatherPreflightFacts = async (
     firewall: guestFile('services/firewall.sh'),
   })
 
+  // Detects whether the user already runs keepalived or Pacemaker for another purpose.
   const otherUsePath = findMachineVipManager(cluster, spec)?.packages.otherUse?.find
   const otherUseScript = otherUsePath ? `(\n${guestScript(otherUsePath)})\n` : ''
-  const [address, machineAddress] = [getIpv6Address(cluster.endpoint), getIpv6Address(spec)]
+
+  // Detects another machine that already has the IPv6 virtual IP.
+  const address = getIpv6Address(cluster.endpoint)
+  const machineAddress = getIpv6Address(spec)
   const holderScript =
     isNew && address && machineAddress
       ? `(\n${guestScript('preflight/ipv6-holder.sh', { address, own: machineAddress })}) | sed '/^has$/d; s/^/ipv6-holder /' &\n`
@@ -141,7 +148,7 @@ export const testHostConnections = async (
   const isAvailable = (name: string): boolean => newHosts.has(name) || runningHosts.has(name)
   const testableConnections = listRequiredConnections(cluster).filter(({ from, to, port }) => {
     // Daemons that use VRRP or UDP do not respond to the test, and would log its packets as
-    // errors.
+    // errors. So these protocols are tested only where no such daemon runs yet.
     if (port === 'vrrp') return newHosts.has(from) && newHosts.has(to)
     if (
       typeof port === 'string' &&

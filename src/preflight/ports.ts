@@ -1,3 +1,5 @@
+// The ports that must be free on a new host, and the connections that must work between hosts.
+
 import { gossipPort, metricsPort } from '../features/addons/render/metallb.js'
 import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
 import {
@@ -97,7 +99,10 @@ export const listRequiredPorts = (cluster: Cluster, machine: MachineSpec): Neede
   ]
 }
 
-/** A required connection between two machines. A number is a TCP port. */
+/**
+ * A required connection between two machines. A number is a TCP port; `Traffic` is 'vrrp' or
+ * 'PORT/udp'.
+ */
 export interface Connection {
   from: string
   to: string

@@ -42,4 +42,5 @@ export const rules: readonly Rule[] = [
   ...[services, leftovers, containerdDirectories, containers],
 ]
 
+/** The preflight rules that compare the hosts with each other. */
 export const commonRules: readonly CrossHostRule[] = [clocks, identity, packetSizes, reachability]

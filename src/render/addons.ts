@@ -9,8 +9,7 @@ import { probeObjects } from './probe.js'
 import { webObjects } from './web.js'
 
 /**
- * kubeadm's administrators are a group with a binding, which `kubeadm init` would create with
- * admin.conf.
+ * Makes the group of kubeadm's admin.conf cluster-admin. `kubeadm init` would create this binding.
  */
 const adminBinding: KubernetesObject = {
   apiVersion: 'rbac.authorization.k8s.io/v1',

@@ -1,3 +1,7 @@
+// The API health gate: a service on each stacked control plane that rejects connections to the API
+// server while its local etcd member does not respond, so that load balancers try another server.
+// guest/services/api-health-gate.pl has the details.
+
 import {
   type Cluster,
   controlPlanes,
@@ -23,8 +27,7 @@ export const needsApiGate = (cluster: Cluster, machine: MachineSpec): boolean =>
   getTopology(cluster) === 'stacked' && hasEtcdPod(machine) && controlPlanes(cluster).length > 1
 
 /**
- * Rejects connections to an API server while the etcd member beside it does not respond.
- * guest/services/api-health-gate.pl explains why.
+ * The gate's script and systemd unit. `lookMs` is the probe interval, `silentMs` the probe timeout.
  */
 export const apiGateFiles = (
   { address }: Pick<MachineSpec, 'address'>,

@@ -1,3 +1,6 @@
+// Lets systemd own haproxy's listening socket for the API. While a killed haproxy restarts, new
+// connections then wait in the socket's queue instead of being rejected.
+
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 
@@ -12,8 +15,7 @@ const stopPostScript = `${libexec}/proxy-ended`
 export const apiSocketVariable = 'QUORATE_API'
 
 /**
- * systemd owns the listening socket, which outlives haproxy. While a killed haproxy restarts, new
- * connections wait in the socket's queue and are not rejected. Measured on a busy computer with 50
+ * The socket's units. Measured on a busy computer with 50
  * new connections per second and `kill -9` of worker, master or both: with a plain restart,
  * connections were rejected for 0.08 to 0.36 s; with the socket, only the one that was being
  * processed failed.

@@ -1,3 +1,5 @@
+// Renders the script, settings and systemd timer for scheduled backups on the control planes.
+
 import { listControlPlaneUserFiles } from '../config/flag-files.js'
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'

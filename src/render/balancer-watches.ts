@@ -1,3 +1,7 @@
+// Two monitoring services ("watches") on load balancers with a virtual IP. reach-watch detects that
+// this balancer is cut off from the API servers, so that it gives up the virtual IP. nginx-checks
+// adds the active health checks that open-source nginx does not have.
+
 import {
   balancers,
   type Cluster,

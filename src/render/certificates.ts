@@ -1,3 +1,6 @@
+// Renders the systemd timer and scripts with which control planes renew their own certificates.
+// They can, because they have the CA keys.
+
 import { lifetimes } from '../config/lifetimes.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
@@ -5,7 +8,10 @@ import { kubeadmConfigPath } from './kubeadm.js'
 
 export const certificatesTimer = 'quorate-certificates.timer'
 
-/** From 03:00 on, a quarter of an hour apart; in tests, a quarter of a minute. */
+/**
+ * Staggers the control planes, so that they do not restart together: from 03:00 on, a quarter of an
+ * hour apart; in tests, a quarter of a minute.
+ */
 const formatOnCalendar = (position: number): string => {
   const quarter = String((position % 4) * 15).padStart(2, '0')
   return lifetimes.checkEvery === 'day'
@@ -14,8 +20,7 @@ const formatOnCalendar = (position: number): string => {
 }
 
 /**
- * Files that renew the certificates of a control plane without an operator. Control planes can do
- * this because they have the keys of the certificate authorities. The kubelet unit starts the
+ * The kubelet unit starts the
  * timer. `position` is the index of this machine among the control planes.
  */
 export const certificateRenewalFiles = (position: number): ManagedFile[] => [

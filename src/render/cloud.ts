@@ -1,3 +1,5 @@
+// Flags for clusters with an external cloud controller manager (spec.cloudProvider).
+
 import type { Cluster } from '../model/cluster.js'
 import { hasCloudProvider } from '../model/node.js'
 import type { KubeletPart } from './kubelet-parts.js'

@@ -1,3 +1,7 @@
+// Renders containerd's configuration and systemd unit. On an existing host (`isHost`), quorate's
+// settings are merged with the user's config.toml at each start. Lab machines pull their images
+// through the lab's registry mirror.
+
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'

@@ -1,3 +1,6 @@
+// Merges the "parts" of a control plane component: the flags, environment variables and files that
+// each feature and the user add to it (see part.ts).
+
 import { dirname } from 'node:path'
 import { hardenedControlPlane } from '../features/hardening/render/profile.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'

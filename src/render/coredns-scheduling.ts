@@ -1,4 +1,5 @@
-// Where the replicas of CoreDNS run.
+// The replica count and placement of CoreDNS, chosen so that DNS survives the loss of a node.
+
 import { type Cluster, controlPlanes, type MachineSpec, nodes } from '../model/cluster.js'
 import {
   type DeclaredTaint,
@@ -46,8 +47,9 @@ export const dnsWorkers = (cluster: Cluster): MachineSpec[] =>
   )
 
 /**
- * While all control planes are down, nothing removes a replica on one of them from the Service, so
- * its share of the queries would fail.
+ * CoreDNS avoids control planes if there are at least two workers. While all control planes are
+ * down, nothing removes a replica on one of them from the Service, so its share of the queries
+ * would fail.
  */
 export const prefersDnsOnWorkers = (cluster: Cluster): boolean =>
   hasCoredns(cluster) && !cluster.observed && dnsWorkers(cluster).length >= 2

@@ -91,8 +91,8 @@ const container = {
 }
 
 /**
- * CoreDNS uses the endpoint instead of the Service kubernetes, which does not exist before
- * kube-proxy runs. With node-local balancers, the endpoint is a single machine, and the
+ * CoreDNS uses the cluster's API endpoint instead of the Service kubernetes, which does not exist
+ * before kube-proxy runs. With node-local balancers, the endpoint is a single machine, and the
  * certificates of the API servers do not contain the address of the node's proxy for pods. So there
  * it uses the Service.
  */
@@ -105,8 +105,8 @@ const apiEndpointEnvironment = (cluster: Cluster): object[] =>
       ]
 
 /**
- * New name servers replace the pods one after another. A reload would take up to two minutes, and
- * reach all replicas together.
+ * Triggers a rolling update when the upstream name servers change. CoreDNS's own reload would take
+ * up to two minutes, and reach all replicas together.
  */
 const forwardsAnnotation = ({ dns }: Cluster): object =>
   dns.stubDomains || dns.upstreams ? filesAnnotation(renderForwards(dns)) : {}

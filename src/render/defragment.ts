@@ -1,3 +1,5 @@
+// Renders the daily systemd timer that defragments a machine's etcd member.
+
 import type { MachineSpec } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
@@ -13,7 +15,7 @@ export const defragmentUnits = [defragmentTimer, 'quorate-defragment.service']
 export const minReclaimableSpace = { bytes: 100 * 1024 ** 2, percent: 45 }
 
 /**
- * Space that a member needs on its disk besides the new file: two log files, which etcd may create
+ * Space that a member needs on its disk besides the new file: two WAL files, which etcd may create
  * meanwhile.
  */
 export const reserveBytes = 128 * 1024 ** 2

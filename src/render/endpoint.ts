@@ -1,3 +1,7 @@
+// The address at which each kind of client (user, kubelet, pod, quorate) reaches the API. With the
+// `node-local` balancer, every node runs its own proxy. A "hosted" control plane runs as pods of
+// another cluster, the host cluster.
+
 import {
   type ApiAddress,
   type Cluster,
@@ -118,7 +122,7 @@ export const isColocated = (cluster: Cluster, machine: MachineSpec): boolean =>
   machine.roles.includes('balancer') &&
   machine.roles.includes('control-plane')
 
-/** Whether haproxy runs on this machine, and for which address. */
+/** Whether an API proxy (haproxy or nginx) runs on this machine, and for which address. */
 export const getProxyBinding = (
   cluster: Cluster,
   machine: MachineSpec,

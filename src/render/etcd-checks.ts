@@ -10,8 +10,8 @@ export const needsEtcdChecks = (cluster: Cluster, { roles }: MachineSpec): boole
   roles.includes('control-plane') && hasEtcdChecks(cluster)
 
 /**
- * Keeps an API server away from separate etcd members that do not serve.
- * guest/services/etcd-checks.pl explains why.
+ * A control plane service that polls the etcd members on other machines, and blocks the API
+ * server's connections to an unresponsive one. guest/services/etcd-checks.pl has the details.
  */
 export const etcdChecksFiles = (cluster: Cluster, timing: Timing): ManagedFile[] => {
   const addresses = listEtcdMembersInUse(cluster).map(({ address }) => address)

@@ -1,3 +1,6 @@
+// Converts the user's etcd flags, which are strings, to the typed values of etcd's YAML
+// configuration.
+
 const unitsNs: Record<string, number> = {
   ns: 1,
   us: 1e3,

@@ -1,3 +1,7 @@
+// The etcd health gate: a service that rejects peer connections until the local member is serving.
+// Without it, three members that started together took 11.4 s. guest/services/etcd-health-gate.sh
+// explains why.
+
 import { type Cluster, etcdMachines } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
@@ -9,10 +13,7 @@ const script = `${libexec}/etcd-health-gate`
 /** Only with several members, because only these wait for each other when they start together. */
 export const needsEtcdGate = (cluster: Cluster): boolean => etcdMachines(cluster).length > 1
 
-/**
- * Rejects peers until the etcd member of this machine serves. guest/services/etcd-health-gate.sh
- * explains why. Without it, three members took 11.4 s to start.
- */
+/** The gate's script and systemd unit. */
 export const etcdGateFiles = (): ManagedFile[] => [
   { path: script, content: guestFile('services/etcd-health-gate.sh'), mode: 0o755 },
   {

@@ -1,3 +1,6 @@
+// etcd's paths, URLs and settings. A stacked member runs as a kubeadm static pod (kubeadm.ts).
+// Other members run under systemd, with the configuration and unit rendered here.
+
 import { createHash } from 'node:crypto'
 import { stringify } from 'yaml'
 import { sha256 } from '../base/sha256.js'
@@ -14,7 +17,10 @@ import type { RenderOptions } from './options.js'
 export const etcdUnitPath = '/etc/systemd/system/etcd.service'
 export const etcdConfigPath = '/etc/etcd/etcd.yaml'
 export const etcdDataDir = '/var/lib/etcd'
-/** With `etcd.ownDisk`, a file on the disk of a static pod's member. */
+/**
+ * With `etcd.ownDisk`, the static pod requires this file, so etcd starts only if its disk is
+ * mounted.
+ */
 export const etcdDiskMarker = `${etcdDataDir}/.own-disk`
 /**
  * Holds the backup data that seeds the members, from its upload until the restored cluster serves.
@@ -112,8 +118,8 @@ export const etcdSettings = (
 ]
 
 /**
- * The user's flags. Their feature gates follow quorate's, so that these stay on unless the user
- * names them.
+ * The user's etcd flags. Their feature gates are appended to quorate's, which stay on unless the
+ * user disables them.
  */
 export const etcdUserFlags = (cluster: Cluster, isPod = false): Record<string, string> => {
   const { extraArgs = {} } = cluster.etcd

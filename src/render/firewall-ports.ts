@@ -1,3 +1,5 @@
+// The ports that a machine's firewall opens besides the standard ones in routes.ts.
+
 import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
@@ -18,7 +20,7 @@ export const listUserFirewallPorts = ({ firewall }: Cluster, machine: MachineSpe
  */
 const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
   const isBalancer = balancers(cluster).some(({ name }) => name === machine.name)
-  const ports = isBalancer ? listUdpPorts(getVipManager(cluster)?.traffic) : []
+  const vipManagerPorts = isBalancer ? listUdpPorts(getVipManager(cluster)?.traffic) : []
   const from = cluster.machines.map(({ address }) => address).join(',')
   const metricsRules = listScrapeJobs(cluster, machine).flatMap((job) =>
     job === 'apiserver' ? [] : [{ port: metricsPorts[job] }],
@@ -29,7 +31,7 @@ const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
     ...listUserFirewallPorts(cluster, machine),
     ...metricsRules,
     ...reachRules,
-    ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
+    ...vipManagerPorts.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
   ]
 }
 

@@ -7,9 +7,11 @@ interface GateService {
   /** Name of the script in guest/services/, which documents the service and its variables. */
   name: string
   description: string
+  /** Environment variables, as space-separated NAME=value pairs. */
   variables: string
   /** The variables that are durations in seconds. */
   seconds: string
+  /** The nftables table, which is deleted when the service stops. */
   table: string
 }
 

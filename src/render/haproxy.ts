@@ -1,3 +1,5 @@
+// Renders haproxy.cfg: a TCP proxy in front of the API servers, with health checks on /readyz.
+
 import { toDurationString } from '../base/duration.js'
 import { ipv6Addresses } from '../features/dual-stack/model.js'
 import { hasMetrics } from '../features/metrics/model.js'
@@ -67,6 +69,7 @@ const defaultsSection = (timing: Timing): string[] => [
   '  option redispatch 1',
 ]
 
+/** haproxy's own liveness endpoint. A balancer on which it fails gives up the virtual IP. */
 const aliveSection = (): string[] => [
   'frontend alive',
   '  mode http',

@@ -1,3 +1,6 @@
+// A cluster is identified by the digest of its CA certificate. This file computes that digest, and
+// names the files in /etc/quorate in which machines record their cluster and its changes.
+
 import { X509Certificate } from 'node:crypto'
 import { splitPemBlocks } from '../base/pem.js'
 import { sha256 } from '../base/sha256.js'
@@ -13,8 +16,8 @@ export const identityPath = '/etc/quorate/cluster'
 export const appliedPath = '/etc/quorate/applied.json'
 
 /**
- * File with the last change that was begun. Until its number matches the one in `appliedPath`, the
- * change is incomplete, and machines may already differ from the applied state.
+ * File with the last change that was started. Until its generation matches the one in
+ * `appliedPath`, the change is incomplete, and machines may already differ from the applied state.
  */
 export const intendedPath = '/etc/quorate/intended.json'
 

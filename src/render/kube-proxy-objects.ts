@@ -31,8 +31,9 @@ const renderKubeconfig = (server: string): string =>
   })
 
 /**
- * In an adopted cluster, kube-proxy also runs on nodes without quorate's proxy: those that the
- * takeover has left out, or that kubeadm adds.
+ * In a cluster taken over from kubeadm (`keep`), kube-proxy also runs on nodes without quorate's
+ * node-local proxy: those left out of the takeover, or joined by kubeadm. So with a single control
+ * plane, it uses the API endpoint directly.
  */
 const getServerUrl = (cluster: Cluster): string =>
   cluster.keep && controlPlanes(cluster).length === 1 && !isEndpointNameOnly(cluster)
@@ -53,7 +54,7 @@ const buildDaemonSet = (cluster: Cluster): KubernetesObject => ({
     updateStrategy: { type: 'RollingUpdate' },
     template: {
       // kube-proxy restarts when its configuration changes, but not when its kubeconfig changes: it
-      // would use the old endpoint forever.
+      // would use the old endpoint forever. The annotation forces a rollout.
       metadata: { labels, annotations: filesAnnotation(renderConfigFiles(cluster)) },
       spec: {
         priorityClassName: 'system-node-critical',

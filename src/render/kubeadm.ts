@@ -1,3 +1,6 @@
+// Renders a control plane's kubeadm.yaml, and the patches for the static pods that kubeadm
+// generates from it.
+
 import { stringify } from 'yaml'
 import { toDurationString } from '../base/duration.js'
 import { mergeDeeply } from '../base/merge.js'
@@ -203,6 +206,7 @@ const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flag[] => [
   ['cluster-signing-cert-file', signingCaPath],
   [
     'cluster-signing-duration',
+    // Set only in tests, which shorten certificate lifetimes (config/lifetimes.ts).
     lifetimes.checkEvery === 'day' ? undefined : toDurationString(lifetimes.leafMs),
   ],
   // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its forty
@@ -304,7 +308,8 @@ const initConfiguration = (
 /**
  * Configuration file for `kubeadm init phase ...` on one machine: InitConfiguration,
  * ClusterConfiguration, KubeletConfiguration and KubeProxyConfiguration (kubeadm.k8s.io/v1beta4).
- * The cluster-wide parts are the same on all machines, except while etcd moves.
+ * The cluster-wide parts are the same on all machines, except while etcd migrates between stacked
+ * and separate machines.
  */
 export const renderKubeadmConfig = (
   cluster: Cluster,

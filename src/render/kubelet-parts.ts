@@ -1,3 +1,7 @@
+// Merges the kubelet settings that features and the user add to the base configuration in
+// kubelet.ts. Each contribution is a "part". Settings that quorate manages ("owned") are dropped
+// from the user's.
+
 import { type Mapping, mergeDeeply } from '../base/merge.js'
 import { oldestKubeletMinor } from '../config/kubelet-versions.js'
 import { ownedKubeletFields, withoutOwned } from '../config/owned-fields.js'

@@ -1,3 +1,7 @@
+// Assembles all files that quorate writes on a machine, by role. A file's `unit` is the systemd
+// unit to restart or reload when it changes. `machine.keep` marks a node taken over from kubeadm,
+// which keeps its own containerd and kubelet binaries.
+
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
 import { listensEverywhere } from '../features/takeover/render.js'
@@ -69,7 +73,7 @@ export interface MachineFilesOptions extends RenderOptions {
 
 const script = (path: string, content: string): ManagedFile => ({ path, content, mode: 0o755 })
 
-const hostFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
+const networkSetupFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   { path: hostsBlockPath, content: renderHostsBlock(cluster), unit: networkUnit },
   { path: sysctlPath, content: renderSysctl(cluster, machine), unit: networkUnit },
   ...networkFiles(cluster, machine, (node) => getNodePodCidr(cluster, node)),
@@ -131,7 +135,9 @@ const balancerFiles = (
 
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
 
-/** A member is defragmented regularly if others serve meanwhile. */
+/**
+ * A member is unavailable while it is defragmented, so the others must be able to serve without it.
+ */
 const needsDefragmentation = (cluster: Cluster, machine: MachineSpec): boolean =>
   machine.roles.includes('etcd') &&
   etcdMachines(cluster).length > (cluster.etcd.allowEvenMembers ? 2 : 1)
@@ -203,7 +209,8 @@ const kubeadmFiles = (
   },
   ...kubeletPatchFiles(cluster, machine),
   ...optionalPatches(cluster, machine),
-  // A larger CPU request for etcd could evict a pod from an adopted node.
+  // A larger CPU request for etcd could evict a pod from an adopted node. `processors: 1` keeps
+  // kubeadm's request.
   ...(hasEtcdPod(machine)
     ? [
         {
@@ -276,7 +283,8 @@ export const machineFiles = (
   const hasEtcdService = machine.roles.includes('etcd') && !hasEtcdPod(machine)
 
   const files = [
-    ...hostFiles(cluster, machine),
+    ...networkSetupFiles(cluster, machine),
+    // No family means Debian or Ubuntu.
     ...(options.isHost && options.family === undefined ? [needrestartFile] : []),
     ...balancerFiles(cluster, machine, timing, options),
     ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),

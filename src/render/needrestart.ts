@@ -12,7 +12,7 @@ const services = [
 
 /**
  * On Ubuntu, needrestart restarts services after unattended updates of their libraries, on all
- * hosts in the same hour.
+ * hosts in the same hour. This file exempts the cluster's services.
  */
 export const needrestartFile: ManagedFile = {
   path: '/etc/needrestart/conf.d/quorate.conf',

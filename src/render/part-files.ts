@@ -1,3 +1,6 @@
+// Places the files that features and the user add to a control plane component (see part.ts), such
+// as an audit policy, and mounts them into its static pod with a kubeadm patch.
+
 import { stringify } from 'yaml'
 import type { FlaggedComponent } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'

@@ -1,3 +1,7 @@
+// The extension point of the control plane. A feature returns a "part": the flags, environment
+// variables and files that it adds to the API server, controller-manager or scheduler.
+// control-plane-parts.ts merges them.
+
 import { type HostedComponent, hostedFilesDir } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 

@@ -1,3 +1,5 @@
+// The optional kubeadm static pod patches: the user's own, and those for etcd's disk and metrics.
+
 import { basename } from 'node:path'
 import { stringify } from 'yaml'
 import { parsePatchName } from '../config/patch-name.js'
@@ -29,8 +31,8 @@ const userPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] =>
     })
 
 /**
- * The kubelet does not start a pod while the file of a volume is missing. This file is written only
- * while the disk is mounted.
+ * Keeps etcd from starting without its dedicated disk. The pod mounts a marker file that exists
+ * only on that disk, and the kubelet does not start a pod whose hostPath file is missing.
  */
 const etcdDiskFiles = (): ManagedFile[] => {
   const volumeMounts = [{ name: 'own-disk', mountPath: '/own-disk', readOnly: true }]
@@ -75,9 +77,7 @@ const etcdMetricsPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile
   ]
 }
 
-/**
- * The patches of a control plane that only some cluster files have, with the files that they need.
- */
+/** The patches of one control plane, with the files that they need. */
 export const optionalPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   ...(cluster.etcd.ownDisk && hasEtcdPod(machine) ? etcdDiskFiles() : []),
   ...etcdMetricsPatches(cluster, machine),

@@ -1,3 +1,6 @@
+// The "probe" DaemonSet and its Service: one test pod on every node that runs workloads. Health
+// checks connect from inside these pods to test DNS, pod networking and Services.
+
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getVersionDetails, parseVersion } from '../config/versions.js'
 import { isDualStack } from '../features/dual-stack/model.js'
@@ -89,11 +92,7 @@ export const probePodSpec = (cluster: Cluster): object => ({
   ],
 })
 
-/**
- * One pod on every node with ordinary pods, and a Service for all of them. Checks run from
- * inside these pods: DNS names resolve, pods on other machines respond, Services respond. The pods
- * have no token and no permissions.
- */
+/** The pods have no token and no permissions. */
 export const probeObjects = (cluster: Cluster): KubernetesObject[] => [
   {
     apiVersion: 'v1',

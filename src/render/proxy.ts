@@ -1,3 +1,5 @@
+// The outbound HTTP proxy (spec.proxy) for containerd and, optionally, the API server.
+
 import { isInRange, parseAddress, parseCidr } from '../base/ipv4.js'
 import { readSecret } from '../config/secret.js'
 import { listNoProxyHosts } from '../machine/login-environment.js'
@@ -21,7 +23,9 @@ const contains = (subnet: string, host: string): boolean => {
 const listAllMachineSubnets = (cluster: Cluster): string[] =>
   [cluster, ...(cluster.hosted ? [cluster.hosted.host] : [])].flatMap(machineSubnets)
 
-/** Lab machines have no route and no name server for anything else. */
+/**
+ * Whether lab machines can reach a URL. They have no route or name server outside their network.
+ */
 export const isOnLabNetwork = (cluster: Cluster, { hostname }: URL): boolean =>
   listAllMachineSubnets(cluster).some((subnet) => contains(subnet, hostname)) ||
   cluster.machines.some(({ name }) => name === hostname)
@@ -72,7 +76,9 @@ const proxyVariables = (cluster: Cluster, url: string): Record<string, string> =
   }
 }
 
-/** A lab that rehearses a production file cannot reach its proxy. */
+/**
+ * False in a lab that cannot reach the proxy, for example one built from a production cluster file.
+ */
 export const usesProxy = (cluster: Cluster, options: RenderOptions): boolean =>
   cluster.proxy !== undefined &&
   (!isLabMachine(options) || isOnLabNetwork(cluster, new URL(cluster.proxy.url)))
@@ -105,6 +111,7 @@ export const proxyFiles = (cluster: Cluster, options: RenderOptions): ManagedFil
   const content = (): string =>
     render(password ? percentEncode(readSecret(password, 'spec.proxy.password')) : '')
 
+  // The template has a placeholder. steps/pull-settings.ts writes `filled`, with the real password.
   return [
     {
       path: `${proxyDir}/template`,

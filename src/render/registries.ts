@@ -1,3 +1,7 @@
+// Renders containerd's hosts.toml files from spec.registries: mirrors, CAs and credentials. Each is
+// rendered as a template with a placeholder for the password; steps/pull-settings.ts writes the
+// real file (`filled`). In this file, `host` is a registry's host name.
+
 import { getAddressAt } from '../base/ipv4.js'
 import { splitPemBlocks } from '../base/pem.js'
 import { findRegistry } from '../config/registries.js'
@@ -48,7 +52,7 @@ const listServers = (
     (href) => new URL(href),
   )
 
-  // The mirror of all registries serves its own images under their own names.
+  // If this host is itself the default mirror, pull its own images from it directly.
   if (!registry.mirrors && mirrorUrls.some((url) => findRegistry(cluster, url)?.[0] === host)) {
     return withLabMirror(cluster, [upstream], options)
   }

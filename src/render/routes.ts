@@ -1,3 +1,6 @@
+// Renders quorate-network.service, which sets a machine's pod routes, firewall rules, sysctls and
+// /etc/hosts entries, and a watcher that restores routes and rules if something removes them.
+
 import { gossipPort } from '../features/addons/render/metallb.js'
 import { serviceSubnets } from '../features/dual-stack/model.js'
 import {
@@ -32,9 +35,8 @@ const isNode = (machine: MachineSpec): boolean =>
   machine.roles.includes('control-plane') || machine.roles.includes('worker')
 
 /**
- * Files that set host names, kernel settings, routes and firewall rules of a machine
- * (guest/services/network.sh). `getPodCidr` returns the pod subnet of each node. Routes are set
- * only with the plugin `routed`. The names and kernel settings are separate files.
+ * `getPodCidr` returns the pod subnet of each node. Routes are set only with the plugin `routed`.
+ * hosts.ts and sysctl.ts render the service's other inputs.
  */
 export const networkFiles = (
   cluster: Cluster,

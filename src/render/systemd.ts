@@ -1,3 +1,5 @@
+// The kubelet's systemd unit, and the drop-ins for the kubelet, haproxy and nginx.
+
 import { toWholeSeconds } from '../base/duration.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'

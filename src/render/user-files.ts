@@ -1,3 +1,7 @@
+// Passes the user's files (spec.controlPlane.files) to the control plane components. The content of
+// a secret file is not in `cluster.localFiles`: it is read on demand, and a copy is stored with the
+// cluster's keys.
+
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'

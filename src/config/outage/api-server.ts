@@ -1,3 +1,7 @@
+// Formulas for how long clients are affected when an API server fails. Each returns an
+// `OutageSpan`: the shortest and longest expected outage, and its cause. ../budget.ts combines
+// them.
+
 import type { Cluster, HostedControlPlane } from '../../model/cluster.js'
 import {
   combineSequential,
@@ -87,13 +91,16 @@ export const withoutEtcdMs = (timing: Timing): OutageSpan => {
 /** Time that nft takes under CPU contention. */
 export const nftStartMs = 150
 
-/** Only quorate's own nginx has health checks. */
+/**
+ * quorate adds health checks to the nginx that it installs. An observed cluster (built by another
+ * tool) has none.
+ */
 export const proxyHasNoHealthChecks = (cluster: Cluster): boolean =>
   getProxyKind(cluster) === 'nginx' && cluster.observed !== undefined
 
 /**
- * `detection` is the time that haproxy needs. For nginx, quorate starts curl for each check, and
- * then nft (guest/services/nginx-checks.pl).
+ * Adds nginx's overhead to `detection`, the time that haproxy would need: quorate starts curl for
+ * each check, and then nft (guest/services/nginx-checks.pl).
  */
 export const withChecksMs = (cluster: Cluster, detection: OutageSpan): OutageSpan =>
   getProxyKind(cluster) === 'nginx' && !cluster.observed

@@ -1,10 +1,12 @@
+// Formulas for the expected outage when a controller-manager, scheduler, node or DNS pod fails.
+
 import { type OutageSpan, span } from '../../model/outage-span.js'
 import type { Timing } from '../../model/timing.js'
 
 /**
  * The leader of controller-manager or scheduler exited. Its lease expires, minus the time since its
  * last renewal. A standby checks once per retry period with a jitter of 1.2 (client-go,
- * leaderelection.go: JitterFactor).
+ * leaderelection.go: JitterFactor), so up to 2.2 retry periods pass between two checks.
  */
 export const leaseTakeoverMs = (timing: {
   lease: Pick<Timing['lease'], 'durationMs' | 'retryMs'>

@@ -1,3 +1,7 @@
+// Formulas for the expected outage when an etcd member fails. A "separate" member runs on its own
+// machine. Control planes poll such members every `lookMs`, and block an unresponsive one with a
+// firewall rule (render/etcd-checks.ts).
+
 import { type Cluster, getTopology, listEtcdMembersInUse } from '../../model/cluster.js'
 import { combineSequential, type OutageSpan, span } from '../../model/outage-span.js'
 import type { Timing } from '../../model/timing.js'

@@ -37,18 +37,20 @@ const predictEtcdRestart = (cluster: Cluster, timing: Timing): OutageSpan => {
 }
 
 /**
- * Outage of new connections to the API while a planned change restarts these parts of one machine.
+ * Outage of new connections to the API while a planned change restarts these services on one
+ * machine.
  */
 export const predictPlannedOutage = (
   cluster: Cluster,
-  parts: ReadonlySet<InterruptedService>,
+  services: ReadonlySet<InterruptedService>,
 ): OutageSpan => {
   const timing = getTiming(cluster)
 
   const outages: OutageSpan[] = []
-  if (parts.has('entry')) outages.push(predictBalancerRestart(cluster))
-  if (parts.has('api-server')) outages.push(predictApiServerRestart(cluster, timing))
-  if (parts.has('etcd')) outages.push(predictEtcdRestart(cluster, timing))
+  // 'entry' is the API endpoint, which the load balancers serve.
+  if (services.has('entry')) outages.push(predictBalancerRestart(cluster))
+  if (services.has('api-server')) outages.push(predictApiServerRestart(cluster, timing))
+  if (services.has('etcd')) outages.push(predictEtcdRestart(cluster, timing))
 
   return combineParallel(noOutage('no component that serves users restarts'), ...outages)
 }

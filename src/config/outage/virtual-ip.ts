@@ -1,3 +1,6 @@
+// Formulas for the expected outage when a load balancer fails. The "holder" is the balancer that
+// has the virtual IP, and the "manager" that moves it is keepalived or Pacemaker.
+
 import { balancers, type Cluster } from '../../model/cluster.js'
 import {
   combineSequential,
@@ -47,7 +50,8 @@ export const holderCutOffMs = (cluster: Cluster): OutageSpan => {
  * API server on its own machine, which waits for etcd.
  */
 export const holderDeafMs = (cluster: Cluster): OutageSpan => {
-  const [timing, machines] = [getTiming(cluster), balancers(cluster)]
+  const timing = getTiming(cluster)
+  const machines = balancers(cluster)
   const managerOutage =
     machines.length > 1
       ? getVipManager(cluster)?.outages.holderDeaf?.(timing, machines.length)

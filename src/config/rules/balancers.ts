@@ -1,3 +1,6 @@
+// Cluster file rules for the load balancer machines. The limits come from the virtual IP manager:
+// keepalived or Pacemaker.
+
 import { balancers, controlPlanes, hasVirtualIp } from '../../model/cluster.js'
 import { getVipManager, neededBalancers } from '../../virtual-ip/managers.js'
 import { errorAt, type Finding, warningAt } from '../finding.js'
@@ -57,10 +60,15 @@ export const balancerCountInRange: Rule = ({ cluster, wire }): Finding[] => {
   ]
 }
 
-/** Only a warning: a balancer is replaced by adding one and removing another. */
+/**
+ * Warns of an even number of balancers where a majority is needed: it survives no more failures
+ * than one fewer. Not an error, because replacing a balancer passes through an even count.
+ */
 export const oddBalancers: Rule = ({ cluster }) => {
   const machines = balancers(cluster)
-  const [count, last, rules] = [machines.length, machines.at(-1), getVipManager(cluster)?.rules]
+  const count = machines.length
+  const last = machines.at(-1)
+  const rules = getVipManager(cluster)?.rules
   if (!rules || !last || count <= rules.fewestBalancers || count > rules.mostBalancers) return []
 
   const needed = neededBalancers(cluster, count)

@@ -1,3 +1,7 @@
+// Cluster file rules for kubelet and kube-proxy settings, and report helpers that other rules
+// share. An "owned" setting is one that quorate manages itself. `atKey` positions an error at the
+// YAML key instead of its value.
+
 import { isMapping, type Mapping } from '../../base/merge.js'
 import { isQuantity } from '../../base/quantity.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -55,7 +59,10 @@ const findOwnedOverrides = (
       : []
   })
 
-/** The flags are one variable in a file that systemd and shells read. */
+/**
+ * The flags are stored in one variable that both systemd and shells read, so values must not need
+ * quoting.
+ */
 const plainValue = /^[^\s"'`$\\\P{ASCII}\p{Cc}]*$/u
 
 const validateFlags = (flags: Record<string, string>, path: FieldPath): Finding[] =>

@@ -1,3 +1,6 @@
+// Validates the user's files for control plane components (spec.controlPlane.files) and kubeadm
+// patches (spec.controlPlane.patches), before they can keep a component from starting.
+
 import { basename } from 'node:path'
 import { LineCounter, parseAllDocuments } from 'yaml'
 import { z } from 'zod'
@@ -94,7 +97,10 @@ const getFileSchema = (flag: string, { hosted }: Cluster): z.ZodType | undefined
     }),
   })[flag]
 
-/** With a configuration file, the scheduler ignores its flag --kubeconfig. */
+/**
+ * With a configuration file, the scheduler ignores its flag --kubeconfig, so the file must name the
+ * kubeconfig.
+ */
 const schedulerConnection = (directory: string): z.ZodType => {
   const error = `set clientConnection.kubeconfig to ${directory}/scheduler.conf`
   return z.looseObject(
@@ -137,7 +143,7 @@ const findFirstError = (
       return { line: 1, column: 1, reason: 'it has an alias without an anchor' }
     }
 
-    // A line `---` can end the file.
+    // A trailing `---` yields an empty document, which is not an error.
     const issue =
       content === null && doc !== documents[0]
         ? undefined
@@ -157,7 +163,7 @@ const findFirstError = (
   return undefined
 }
 
-/** `settingFiles` reports files that cannot be read. */
+/** Skips unreadable files, which the rule `settingFiles` reports. */
 const validateFile = (field: FieldPath, path: string, schema: z.ZodType | undefined): Finding[] => {
   const error = schema && !explainUnreadableFile(path) && findFirstError(path, schema)
   return error ? [errorAt('invalid-flag-file', field, { path, ...error })] : []

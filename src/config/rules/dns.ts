@@ -9,7 +9,10 @@ import type { Rule } from './rule.js'
 
 const dnsPath = (...path: string[]): FieldPath => ['spec', 'dns', ...path]
 
-/** CoreDNS exits if it forwards to itself. It has the tenth address of the Service subnet. */
+/**
+ * Validates upstream DNS servers. CoreDNS exits if it forwards to itself, so loopback and its
+ * Service IP (the tenth address of the Service subnet) are rejected.
+ */
 const validateServers = (
   { network }: Cluster,
   servers: readonly string[],
@@ -32,7 +35,8 @@ const validateServers = (
 
 const validateStubDomains = (cluster: Cluster): Finding[] =>
   Object.entries(cluster.dns.stubDomains ?? {}).flatMap(([key, servers]) => {
-    const [path, domain] = [dnsPath('stubDomains', key), key.toLowerCase().replace(/\.$/, '')]
+    const path = dnsPath('stubDomains', key)
+    const domain = key.toLowerCase().replace(/\.$/, '')
     if (!isDomain(domain)) return [reportBadValue(path, key, 'a domain such as corp.example', true)]
     if (`.${domain}`.endsWith(`.${cluster.network.dnsDomain}`)) {
       return [

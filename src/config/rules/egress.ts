@@ -1,3 +1,6 @@
+// Cluster file rules for spec.registries, spec.proxy and spec.firewall.ports. Each rule lists pairs
+// of [field, isInvalid && message], which `toFindings` turns into errors.
+
 import { X509Certificate } from 'node:crypto'
 import { parseAddress, parseCidr } from '../../base/ipv4.js'
 import { splitPemBlocks } from '../../base/pem.js'
@@ -28,14 +31,14 @@ const toFindings = (
   )
 
 /** Never repeats the text, which may contain a password. */
-const validateUrl = (text: string, path: RegExp): string | undefined => {
+const validateUrl = (text: string, pathPattern: RegExp): string | undefined => {
   if (text.includes('@')) {
     return 'it contains a login, which would be recorded with the cluster. Use the fields username and password'
   }
   if (!/^https?:\/\//.test(text)) return 'it must begin with https:// or http://'
 
   const rest = /^https?:\/\/[\w.-]+(?::\d+)?(.*)$/.exec(text)?.[1]
-  return rest !== undefined && path.test(rest) && URL.canParse(text)
+  return rest !== undefined && pathPattern.test(rest) && URL.canParse(text)
     ? undefined
     : 'it is not the URL of a server'
 }
@@ -53,7 +56,7 @@ const validateLogin = ({
   ],
 ]
 
-/** rules/files.ts reports a file that cannot be read. */
+/** Returns why the content of a CA file is unusable, or undefined. */
 const validateCA = (text: string): string | undefined => {
   if (text.includes('PRIVATE KEY-----')) {
     return 'the file contains a private key, which would be recorded with the cluster'

@@ -1,3 +1,5 @@
+// Cluster file rules for the DNS names of the API endpoint.
+
 import { isIPv4 } from 'node:net'
 import { hasVirtualIp } from '../../model/cluster.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
@@ -18,7 +20,8 @@ const reportInvalid = (path: FieldPath, value: string, reason: string, hint: str
 ]
 
 /**
- * Clients read a name that ends in a number as an address. People paste the URL of a kubeconfig.
+ * Rejects a name that ends in a number, because clients would parse it as an IP address. For a
+ * pasted URL, suggests its host. `name` is `value` without a wildcard prefix.
  */
 const validateName = (path: FieldPath, value: string, name = value): Finding[] => {
   if (/(^|\.)\d+$/.test(name)) {

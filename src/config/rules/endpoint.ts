@@ -1,3 +1,7 @@
+// Cluster file rules for the API endpoint's address and port, and for its additional addresses
+// (spec.endpoint.also). With the `node-local` balancer there is no virtual IP: each node runs its
+// own API proxy.
+
 import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
 import {
   type Cluster,
@@ -41,7 +45,8 @@ const listEndpointAddresses = ({ endpoint }: Cluster): { address: string; path: 
 ]
 
 const isInside = (address: string, subnet: string): boolean => {
-  const [ip, block] = [parseAddress(address), parseCidr(subnet)]
+  const ip = parseAddress(address)
+  const block = parseCidr(subnet)
   return ip !== undefined && block !== undefined && isInRange(ip, block)
 }
 
@@ -49,7 +54,8 @@ export const endpointAddress: Rule = ({ cluster, wire }) =>
   listEndpointAddresses(cluster).flatMap(({ address, path }): Finding[] => {
     if (path === addressPath && wire.spec.endpoint.address === undefined) return []
 
-    const [field, ip] = [formatConfigPath(path), parseAddress(address)]
+    const field = formatConfigPath(path)
+    const ip = parseAddress(address)
     const fields = address.includes(':') && formatEndpointFields(address)
     const dnsNameNote = /[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : ''
     const note = fields ? ` (write ${fields})` : explainInvalidAddress(address) || dnsNameNote
@@ -145,8 +151,8 @@ export const uniqueEndpoints: Rule = ({ cluster }) => {
 }
 
 /**
- * If the address is in the machine subnet, the subnets are wrong, not the endpoint. disjointSubnets
- * reports that.
+ * The endpoint must be outside the pod and Service subnets. If it is also in the machine subnet,
+ * the subnets are wrong, not the endpoint. disjointSubnets reports that.
  */
 export const endpointOutsidePods: Rule = ({ cluster: { network }, cluster }) =>
   listEndpointAddresses(cluster).flatMap(({ address, path }) => {
@@ -175,10 +181,10 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
   const example = controlPlanes(cluster)[0]?.address ?? ''
   const owner = findMachineByAddress(cluster)
   if (!owner) {
-    // The load balancer of a cloud has its address in the subnet of a zone.
-    const isUnserved =
+    // The load balancer of a cloud has its address in the subnet of a zone, so allow that.
+    const hasNoListener =
       !cluster.network.zoneSubnets && isInside(address, cluster.network.machineSubnet)
-    return isUnserved
+    return hasNoListener
       ? [errorAt('virtual-ip-without-balancer', addressPath, { address, example })]
       : []
   }
@@ -213,7 +219,8 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
 }
 
 /**
- * Every node has this address on its loopback interface, so it cannot reach another machine there.
+ * Every node binds the node-local proxy address to its loopback interface, so neither the endpoint
+ * nor a subnet may use it.
  */
 export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
   if (cluster.balancer !== 'node-local' || wire.spec.controlPlane?.hosted) return []
@@ -263,6 +270,6 @@ export const endpointPortFree: Rule = ({ cluster }) => {
     return []
   })
 
-  // Other entries have the port of the endpoint by default.
+  // Additional addresses inherit the endpoint's port by default, so report only the first conflict.
   return findings.slice(0, 1)
 }

@@ -1,3 +1,5 @@
+// Checks that the local files named in a cluster file are readable and have the expected format.
+
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
 import { parseIniSection } from '../../base/ini.js'

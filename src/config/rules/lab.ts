@@ -3,8 +3,9 @@ import { errorAt, type FieldPath, type Finding } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
 /**
- * Without SSH access, machines run on this computer, which takes the last usable address of their
- * subnet (lab/subnet.ts).
+ * A file without SSH settings describes a lab, whose machines run on this computer. The computer is
+ * their gateway at the subnet's last usable address (lab/subnet.ts), so nothing else may use that
+ * address.
  */
 export const labGateway: Rule = ({ cluster }) => {
   const subnet = parseCidr(cluster.network.machineSubnet)

@@ -1,3 +1,5 @@
+// Cluster file rules for node labels and taints: Kubernetes syntax, and reserved keys.
+
 import { type MachineSpec, nodes, workers } from '../../model/cluster.js'
 import { listBlockingTaints, listDeclaredTaints, taintEffects } from '../../model/node.js'
 import { errorAt, type FieldPath, type Finding } from '../finding.js'
@@ -42,7 +44,8 @@ const findReservedHint = (list: ReservedKeys, key: string): string | undefined =
 
 const validateLabels = ({ labels = {} }: MachineSpec, path: FieldPath): Finding[] =>
   Object.entries(labels).flatMap(([key, value]) => {
-    const [itemPath, hint] = [[...path, key], findReservedHint(reservedLabels, key)]
+    const itemPath = [...path, key]
+    const hint = findReservedHint(reservedLabels, key)
     if (!isKey(key)) return [reportBadValue(itemPath, key, keySyntax, true)]
     if (hint) return [reportOwnedSetting(itemPath, hint)]
     return value === '' || namePattern.test(value)
@@ -52,7 +55,8 @@ const validateLabels = ({ labels = {} }: MachineSpec, path: FieldPath): Finding[
 
 const validateTaints = (machine: MachineSpec, path: FieldPath): Finding[] =>
   listDeclaredTaints(machine).flatMap(({ key, value, effect }, i, taints) => {
-    const [itemPath, hint] = [[...path, i], findReservedHint(reservedTaints, key)]
+    const itemPath = [...path, i]
+    const hint = findReservedHint(reservedTaints, key)
     const reportInvalid = (expected: string): Finding[] => [
       reportBadValue(itemPath, machine.taints?.[i], expected),
     ]
@@ -87,7 +91,7 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
           ),
   )
 
-/** The pods of MetalLB tolerate no taint. */
+/** MetalLB's pods tolerate no taint, so at least one node must have no blocking taint. */
 export const metallbIsSchedulable: Rule = ({ cluster }) => {
   const candidates = workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
   const last = candidates.at(-1)

@@ -1,3 +1,5 @@
+// Cluster file rules for the number and placement of control planes and etcd members.
+
 import {
   controlPlanes,
   etcdMachines,
@@ -8,7 +10,7 @@ import {
 import { errorAt, type Finding, warningAt } from '../finding.js'
 import { joinNames, machinePath, type Rule } from './rule.js'
 
-const etcdGuidanceLimit = 7
+const maxRecommendedMembers = 7
 
 export const someControlPlane: Rule = ({ cluster, wire }) =>
   controlPlanes(cluster).length > 0 || wire.spec.controlPlane?.hosted
@@ -20,6 +22,7 @@ export const someEtcd: Rule = ({ cluster }) =>
     ? []
     : [{ ...errorAt('no-etcd', ['spec', 'machines']), atKey: true }]
 
+/** spec.etcd.external and machines with the etcd role exclude each other. */
 export const oneEtcd: Rule = ({ cluster }) => {
   const members = etcdMachines(cluster)
   if (!cluster.etcd.external || members.length === 0) return []
@@ -34,7 +37,9 @@ export const oneEtcd: Rule = ({ cluster }) => {
   ]
 }
 
-/** Reported at the roles of the last member: remove that one, or add another after it. */
+/**
+ * Requires an odd number of etcd members, and warns of more than seven. Points at the last member.
+ */
 export const oddMembers: Rule = ({ cluster }): Finding[] => {
   const members = etcdMachines(cluster)
   const last = members.at(-1)
@@ -54,12 +59,14 @@ export const oddMembers: Rule = ({ cluster }): Finding[] => {
       : 'A split into equal halves stops both'
   if (count % 2 === 0) return [warningAt('even-members-allowed', path, { ...data, cost })]
 
-  return count > etcdGuidanceLimit ? [warningAt('many-etcd-members', path, { count, quorum })] : []
+  return count > maxRecommendedMembers
+    ? [warningAt('many-etcd-members', path, { count, quorum })]
+    : []
 }
 
 /**
- * A single machine of a kind is a choice, not a mistake. Reported once, even if it applies to both
- * kinds.
+ * Warns of a single control plane or etcd member, once if they are the same machine. Not an error,
+ * because it may be deliberate.
  */
 export const redundancy: Rule = ({ cluster, wire }) => {
   const controlPlaneMachines = wire.spec.controlPlane?.hosted ? [] : controlPlanes(cluster)
@@ -73,10 +80,8 @@ export const redundancy: Rule = ({ cluster, wire }) => {
       more: 'two machines with the same roles',
     })
 
-  const [onlyControlPlane, onlyMember] = [
-    controlPlaneMachines.length === 1 ? controlPlaneMachines[0] : undefined,
-    members.length === 1 ? members[0] : undefined,
-  ]
+  const onlyControlPlane = controlPlaneMachines.length === 1 ? controlPlaneMachines[0] : undefined
+  const onlyMember = members.length === 1 ? members[0] : undefined
   if (onlyControlPlane && onlyControlPlane === onlyMember) {
     return [reportSingle(onlyControlPlane, 'control plane and etcd member', 'cluster')]
   }

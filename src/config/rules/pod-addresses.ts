@@ -1,3 +1,6 @@
+// Warns if the pod subnet has too few CIDRs for the nodes, or a node's CIDR too few addresses for
+// its pods.
+
 import { parseCidr } from '../../base/ipv4.js'
 import { type Cluster, nodes } from '../../model/cluster.js'
 import { type FieldPath, type Finding, formatConfigPath, warningAt } from '../finding.js'
@@ -23,10 +26,13 @@ const getNodeMaskSize = ({ network, extraArgs }: Cluster): number | undefined =>
  */
 export const podCidrForEachNode: Rule = ({ cluster }) => {
   const { podSubnet: subnet, plugin } = cluster.network
-  const [pods, size, clusterNodes] = [parseCidr(subnet), getNodeMaskSize(cluster), nodes(cluster)]
+  const pods = parseCidr(subnet)
+  const size = getNodeMaskSize(cluster)
+  const clusterNodes = nodes(cluster)
   if (plugin.kind === 'routed' || !pods || !size) return []
 
-  const nodeWithoutCidr = clusterNodes[Math.floor(2 ** (size - pods.length))]
+  const cidrCount = Math.floor(2 ** (size - pods.length))
+  const nodeWithoutCidr = clusterNodes[cidrCount]
   if (!nodeWithoutCidr) return []
 
   const consequence =
@@ -49,7 +55,10 @@ export const podCidrForEachNode: Rule = ({ cluster }) => {
   ]
 }
 
-/** The scheduler fills a node up to maxPods, whether or not addresses are left. */
+/**
+ * The scheduler fills a node up to maxPods, whether or not addresses are left, so maxPods must fit
+ * in the node's CIDR.
+ */
 export const addressForEachPod: Rule = ({ cluster }) => {
   const size = getNodeMaskSize(cluster)
   if (!size) return []
@@ -70,7 +79,8 @@ export const addressForEachPod: Rule = ({ cluster }) => {
     ]
 
     const [path = [], value] = byPrecedence.find(([, setting]) => setting !== undefined) ?? []
-    const [field, maxPods] = [formatConfigPath(path), Number(value)]
+    const field = formatConfigPath(path)
+    const maxPods = Number(value)
     if (maxPods > addressCount) {
       findings.set(
         field,

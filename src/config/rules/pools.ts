@@ -23,7 +23,7 @@ const parsePools = (texts: readonly string[]): Pool[] =>
     range: parsePool(text),
   }))
 
-/** Reports only the first conflict of each pool. */
+/** MetalLB address pools must not overlap addresses in use. Reports each pool's first conflict. */
 export const addressPools: Rule = ({ cluster }) => {
   const pools = parsePools(cluster.loadBalancer?.addressPool ?? [])
   const { network } = cluster
@@ -79,8 +79,8 @@ export const addressPools: Rule = ({ cluster }) => {
 }
 
 /**
- * Only for an explicit number. The default of two replicas on a single node is harmless, and other
- * rules report the single node.
+ * Warns if the file explicitly sets more CoreDNS replicas than there are nodes. The default of two
+ * replicas on a single node is harmless, and other rules report the single node.
  */
 export const dnsReplicas: Rule = ({ cluster, wire }) => {
   const replicas = wire.spec.dns?.replicas

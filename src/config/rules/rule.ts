@@ -3,13 +3,12 @@ import type { FieldPath, Finding } from '../finding.js'
 import type { LocalFile } from '../local-files.js'
 import type { Wire } from '../v1alpha1.js'
 
-/**
- * Input of a rule: the cluster with all defaults, the file as written but with absolute paths, and
- * the files that it names.
- */
 export interface ValidationInput {
+  /** With all defaults filled in. */
   cluster: Cluster
+  /** The cluster file as written, with absolute paths. Shows which fields the user has set. */
   wire: Wire
+  /** The local files that the cluster file refers to. */
   files: readonly LocalFile[]
 }
 

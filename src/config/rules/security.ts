@@ -8,13 +8,13 @@ import type { Rule } from './rule.js'
 
 const path = ['spec', 'security', 'profile']
 
-const replacedBy: Record<string, string> = {
+const protectionByFlag: Record<string, string> = {
   'encryption-provider-config': 'the encryption of Secrets',
   'admission-control-config-file': 'the Pod Security default and the limit for events',
   'enable-admission-plugins': 'the admission plugins',
 }
 
-/** The user's flags win, so the profile then does less than its name says. */
+/** Warns of API server flags that override a protection of the hardened security profile. */
 export const hardenedProfile: Rule = ({ cluster }) => {
   if (!isHardened(cluster)) return []
   if (cluster.hosted) return [errorAt('profile-needs-machines', path)]
@@ -23,7 +23,7 @@ export const hardenedProfile: Rule = ({ cluster }) => {
     const replacedFeature =
       flag === findUserAuthenticationFlag(cluster)
         ? 'the limit for anonymous requests'
-        : replacedBy[flag]
+        : protectionByFlag[flag]
     return replacedFeature
       ? [warningAt('profile-partly-replaced', path, { flag, what: replacedFeature })]
       : []

@@ -1,3 +1,6 @@
+// Cluster file rules for the machine, pod and Service subnets. `cluster` has the defaults filled
+// in, so the rules consult `wire` (the file as written) to see what the user has set.
+
 import {
   formatAddress,
   isInRange,
@@ -55,10 +58,8 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
       return []
     }
 
-    const [firstBlock, secondBlock] = [
-      parseCidr(cluster.network[firstField]),
-      parseCidr(cluster.network[secondField]),
-    ]
+    const firstBlock = parseCidr(cluster.network[firstField])
+    const secondBlock = parseCidr(cluster.network[secondField])
     if (!firstBlock || !secondBlock || !rangesOverlap(firstBlock, secondBlock)) return []
 
     const reportedField =
@@ -111,6 +112,7 @@ export const podBlocks: Rule = ({ cluster }) => {
     size: 24,
     why: `its position in ${cluster.network.machineSubnet} requires ${getNodePodCidr(cluster, nodeWithoutCidr)}`,
     instead: 'set a smaller spec.network.machineSubnet',
+    // The suggested prefix length: a /24 (8 more bits) for every machine address.
     length: Math.max(0, machines.length - 8),
   }
 

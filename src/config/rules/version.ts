@@ -30,6 +30,11 @@ export const describeUnknownVersion = (
 
 const path = ['spec', 'kubernetesVersion']
 
+/**
+ * The Kubernetes version must be supported, and compatible with the etcd version and the security
+ * profile. Versions before `firstCurrentMinor` get a warning: they are meant only for upgrading
+ * clusters taken over from kubeadm.
+ */
 export const knownVersion: Rule = ({ cluster }) => {
   const requestedVersion = cluster.kubernetesVersion
   if (!isSupported(requestedVersion)) {

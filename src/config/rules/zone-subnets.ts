@@ -1,3 +1,5 @@
+// Cluster file rules for spec.network.zoneSubnets, which gives each zone its own machine subnet.
+
 import {
   formatAddress,
   isInRange,
@@ -12,7 +14,9 @@ import { machinePath, type Rule } from './rule.js'
 
 const zonesPath: FieldPath = ['spec', 'network', 'zoneSubnets']
 
-/** Zones can share a subnet. */
+/**
+ * Zone subnets must be valid CIDRs that overlap no other subnet. Two zones may have the same one.
+ */
 export const validZoneSubnets: Rule = ({ cluster: { network } }) => {
   const clusterSubnets = (['podSubnet', 'serviceSubnet'] as const).map((name) => ({
     field: `spec.network.${name}`,
@@ -75,7 +79,8 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
       )
     }
 
-    const [ip, block] = [parseAddress(address), parseCidr(subnet)]
+    const ip = parseAddress(address)
+    const block = parseCidr(subnet)
     if (ip === undefined || !block || isInRange(ip, block)) return []
 
     return reportOutside(
@@ -93,7 +98,7 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
 export const componentsWorkAcrossSubnets: Rule = ({ cluster }) => {
   if (!cluster.network.zoneSubnets) return []
 
-  const parts: [isUsed: boolean, part: string, hint: string][] = [
+  const components: [isUsed: boolean, part: string, hint: string][] = [
     [
       hasVirtualIp(cluster),
       `the virtual IP of ${cluster.balancer}`,
@@ -111,7 +116,7 @@ export const componentsWorkAcrossSubnets: Rule = ({ cluster }) => {
     ],
   ]
 
-  return parts.flatMap(([isUsed, part, hint]) =>
+  return components.flatMap(([isUsed, part, hint]) =>
     isUsed
       ? [{ ...errorAt('part-needs-one-subnet', zonesPath, { part, what: hint }), atKey: true }]
       : [],

@@ -1,3 +1,5 @@
+// Warns of machine placements in which the loss of one zone (failure domain) causes an outage.
+
 import {
   balancers,
   type Cluster,
@@ -33,7 +35,7 @@ export const zonesComplete: Rule = ({ cluster }) => {
   return [warningAt('machines-without-zone', machinePath(cluster.machines.indexOf(first)), data)]
 }
 
-/** If all machines are in a single zone, only this is reported. */
+/** Warns if all machines are in one zone. The spread rules below then report nothing. */
 export const severalZones: Rule = ({ cluster }) => {
   const [zone, ...furtherZones] = listZones(cluster.machines)
   const [first, second] = cluster.machines
@@ -60,7 +62,7 @@ export const rolesSpread: Rule = ({ cluster }) => {
   const zones = listZones(cluster.machines)
   if (zones.length < 2) return []
 
-  const kinds: [MachineSpec[], string, string][] = [
+  const kinds: [machines: MachineSpec[], roleName: string, impact: string][] = [
     [hasVirtualIp(cluster) ? balancers(cluster) : [], 'balancers', 'endpoint'],
     [controlPlanes(cluster), 'control planes', 'API'],
     [cluster.etcd.external ? [] : etcdMachines(cluster), 'etcd members', 'cluster'],
@@ -154,7 +156,8 @@ export const membersSpread: Rule = ({ cluster }) => {
 
 /** If the balancers are the etcd members, `membersSpread` reports them. */
 export const balancersSpread: Rule = ({ cluster }) => {
-  const [manager, balancerMachines] = [getVipManager(cluster), balancers(cluster)]
+  const manager = getVipManager(cluster)
+  const balancerMachines = balancers(cluster)
   const areMembers = cluster.machines.every(
     ({ roles }) => roles.includes('balancer') === roles.includes('etcd'),
   )

@@ -1,3 +1,5 @@
+// Reads the effective configuration of running Kubernetes components, for the CIS benchmark.
+
 import { posix } from 'node:path'
 import { parse } from 'yaml'
 import { guestScript } from '../../machine/guest-script.js'
@@ -30,7 +32,9 @@ export const parseComponentFlags = (argv: readonly string[]): Record<string, str
   return flags
 }
 
-/** With a configuration file, etcd ignores its flags. */
+/**
+ * With a configuration file, etcd ignores its flags, so convert the file to the equivalent flags.
+ */
 const parseEtcdConfigAsFlags = (text: string): Record<string, string> => {
   const {
     'client-transport-security': client,

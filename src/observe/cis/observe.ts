@@ -1,3 +1,6 @@
+// Collects the evidence for the CIS Kubernetes Benchmark from the machines, the API and etcd. A
+// hosted control plane runs as pods of another cluster, so its flags come from the pod specs.
+
 import { mapWithConcurrency } from '../../base/concurrency.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type HostedComponent, hostedNamespace } from '../../features/hosted/render/names.js'
@@ -204,7 +207,7 @@ const observeApi = async (
 }
 
 /**
- * Collects the evidence for the CIS benchmark. Changes nothing. If a source fails, its error is
+ * Changes nothing. If a source fails, its error is
  * recorded in the facts.
  */
 export const observeCis = async (sources: CisSources): Promise<CisFacts> => {

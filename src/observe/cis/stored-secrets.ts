@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type { EtcdClient } from '../../client/etcd.js'
 import type { CallOptions } from '../../client/http.js'
 
-/** A Secret has at most 1 MiB. */
+/** A Secret has at most 1 MiB, so one page has at most 50 MiB of data. */
 const pageSize = 50
 
 /** An encrypted value begins with k8s:enc:PROVIDER:. */

@@ -1,3 +1,5 @@
+// Preflight rules that compare the hosts with each other: clocks, identity, MTU and connectivity.
+
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import type { HostFacts } from '../facts.js'
@@ -22,8 +24,8 @@ export type CrossHostRule = (hosts: Hosts) => Problem[]
 const maxSkewMs = 500
 
 /**
- * Certificates are valid from some minutes before their creation, according to the clock of this
- * computer.
+ * This computer issues the certificates, backdated by only some minutes, so its clock must be close
+ * to those of the hosts too.
  */
 const maxLocalSkewMs = 60_000
 
@@ -33,10 +35,10 @@ export const clocks: CrossHostRule = ({ facts }) => {
   const midpoints = [...hostClocks.map((clock) => (clock.leastMs + clock.mostMs) / 2), 0].sort(
     (a, b) => a - b,
   )
-  const [low = 0, high = 0] = [
-    midpoints[Math.ceil(midpoints.length / 2) - 1],
-    midpoints[Math.floor(midpoints.length / 2)],
-  ]
+
+  // Offsets are relative to this computer. Of two middle values, take the one closer to it.
+  const low = midpoints[Math.ceil(midpoints.length / 2) - 1] ?? 0
+  const high = midpoints[Math.floor(midpoints.length / 2)] ?? 0
   const medianMs = Math.abs(low) < Math.abs(high) ? low : high
   const localClock =
     Math.abs(medianMs) < maxLocalSkewMs ? [] : [{ name: 'this computer', leastMs: 0, mostMs: 0 }]
@@ -51,7 +53,10 @@ export const clocks: CrossHostRule = ({ facts }) => {
   })
 }
 
-/** Containers on the same computer have the same boot ID. */
+/**
+ * Detects two machines in the file that are the same host, by boot ID. Containers are exempt,
+ * because those on one computer share it.
+ */
 export const identity: CrossHostRule = ({ facts }) => {
   const hostByBootId = new Map<string, string>()
   return [...facts].flatMap(([name, { bootId, container }]) => {
@@ -67,8 +72,8 @@ const findInterface = ({ addresses }: HostFacts, { address }: MachineSpec): stri
   )?.[0]
 
 /**
- * Within a network segment, packets that are larger than the receiver's MTU are lost without an
- * error.
+ * Warns of differing MTUs. Within a network segment, packets that are larger than the receiver's
+ * MTU are lost without an error.
  */
 export const packetSizes: CrossHostRule = ({ cluster, facts }) => {
   const sizes = cluster.machines.flatMap((machine) => {

@@ -1,3 +1,5 @@
+// Preflight rules for a new host's network: ports, addresses, DNS, firewall and the virtual IP.
+
 import { getIpv6Address, ipv6MachineSubnets, podSubnets } from '../../features/dual-stack/model.js'
 import {
   balancers,
@@ -44,6 +46,7 @@ export const ports: Rule = (subject) => {
   )
 }
 
+/** A balancer's IPv4 address, and any machine's IPv6 address, must be on one of its interfaces. */
 export const address: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isNeeded = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
@@ -94,7 +97,10 @@ export const findBlockedSubnets = (cluster: Cluster, { trusted }: HostFacts): st
       )
     : []
 
-/** firewalld does not allow other tools to change its rules. */
+/**
+ * firewalld does not allow other tools to change its rules, so the user must allow the cluster's
+ * subnets.
+ */
 export const firewalld: Rule = (subject) => {
   const blocked = findBlockedSubnets(subject.cluster, subject.facts)
   if (blocked.length === 0) return []
@@ -145,6 +151,10 @@ export const virtualIp: Rule = (subject) => {
   )
 }
 
+/**
+ * Warns if the virtual IP's interface is chosen by subnet, and several of the host's subnets
+ * contain it.
+ */
 export const coveringRoutes: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isAmbiguous =

@@ -1,3 +1,5 @@
+// Preflight rules for a new host's memory, CPUs and disks.
+
 import { isOlderKernel } from '../../base/kernel.js'
 import { findSpaceShortages, type SpaceRequirement } from '../../machine/free-space.js'
 import { controlPlanes, etcdMachines } from '../../model/cluster.js'
@@ -68,7 +70,10 @@ export const diskLatency: Rule = (subject) => {
   return [warning(subject, 'host-disk-slow', { ms: Math.round(latencyMs), slowMs })]
 }
 
-/** From Linux 6.4, kubelet can exclude the memory file systems with Secrets from swap. */
+/**
+ * Warns of swap before Linux 6.4, where the kubelet cannot keep tmpfs volumes with Secrets out of
+ * it.
+ */
 export const swap: Rule = (subject) => {
   const { swapBytes, container, kernel } = subject.facts
   if (swapBytes === 0 || container || !isOlderKernel(kernel, [6, 4])) return []

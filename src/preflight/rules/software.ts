@@ -1,3 +1,5 @@
+// Preflight rules for conflicts with software that is already on a new host.
+
 import { nodes } from '../../model/cluster.js'
 import { cniConfigPath } from '../../render/cni.js'
 import { findMachineVipManager } from '../../steps/packaged-binaries.js'
@@ -5,7 +7,10 @@ import { listOccupiedUnits } from '../../steps/units.js'
 import { buildManagerInUseProblem } from '../../steps/vip-manager-in-use.js'
 import { error, type Rule, warning } from '../rule.js'
 
-/** The load balancer of the cluster cannot share its service with another configuration. */
+/**
+ * Rejects a host on which the user already runs a service that the load balancer needs, such as
+ * haproxy.
+ */
 export const services: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const manager = findMachineVipManager(cluster, machine)
@@ -34,9 +39,10 @@ const cniDirectory = cniConfigPath.replace(/[^/]*$/, '')
 const isConflicting = (path: string): boolean =>
   !path.startsWith(cniDirectory) || (/\.(conf|conflist|json)$/.test(path) && path < cniConfigPath)
 
+/** Rejects a host that belongs to a cluster, or still has the files of one. */
 export const leftovers: Rule = (subject) => {
   const { cluster, machine, facts } = subject
-  // The host did not respond in time for operate/access/ownership.ts.
+  // operate/access/ownership.ts normally reports this first, unless the host responded too late.
   if (facts.owner?.name === cluster.name) {
     return [
       error(subject, 'cluster-not-known-here', { cluster: cluster.name, address: machine.address }),

@@ -1,3 +1,5 @@
+// Preflight rules for a new host's operating system and kernel.
+
 import { supportedArchitectures } from '../../base/architecture.js'
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
 import { nodes } from '../../model/cluster.js'
@@ -35,7 +37,8 @@ const explainUnsupported = ({ packageManager, systemd }: HostFacts): string | un
 
 export const operatingSystem: Rule = (subject) => {
   const { id, version, name } = subject.facts.os
-  const [os, reason] = [name || id || 'an unknown system', explainUnsupported(subject.facts)]
+  const os = name || id || 'an unknown system'
+  const reason = explainUnsupported(subject.facts)
   if (subject.allowUntestedOs) return []
   if (reason) return [error(subject, 'operating-system-unsupported', { os, reason })]
 
@@ -124,8 +127,8 @@ export const selinux: Rule = (subject) => {
 }
 
 /**
- * unattended-upgrades and dnf-automatic do not wait for other machines. With the default settings,
- * they never reboot.
+ * unattended-upgrades and dnf-automatic do not wait for other machines, so hosts could reboot
+ * together. With the default settings, they never reboot.
  */
 export const automaticReboot: Rule = (subject) => {
   const { rebootsAt } = subject.facts
@@ -138,7 +141,10 @@ export const automaticReboot: Rule = (subject) => {
   ]
 }
 
-/** The kubelet allows overcommitment when it starts. Databases recommend the opposite. */
+/**
+ * Warns if overcommit is disabled (vm.overcommit_memory=2), as databases recommend: the kubelet
+ * will enable it when it starts.
+ */
 export const overcommitment: Rule = (subject) =>
   subject.facts.overcommit === 2 && nodes(subject.cluster).includes(subject.machine)
     ? [warning(subject, 'host-memory-strict')]
