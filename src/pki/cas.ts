@@ -1,3 +1,6 @@
+// Creates, stores and reads a cluster's three CAs and its service account key. `dir` is the
+// cluster's PKI directory in the local state.
+
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { access, readFile } from 'node:fs/promises'
 import { join } from 'node:path'

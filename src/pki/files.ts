@@ -63,8 +63,8 @@ const staticPodPatches = (
   const [signingKey] = splitPemBlocks(serviceAccount.pub)
   return [
     ...(hasEtcdPod(machine) ? [renderFilesPatch('etcd', [etcdCa])] : []),
-    // The API server notices a new kubelet client certificate only after some minutes, when the
-    // kubelets may no longer trust the previous one.
+    // The signing CA is listed too, to force a restart. Otherwise the API server notices its new
+    // kubelet client certificate only after minutes, when kubelets may no longer trust the old one.
     renderFilesPatch('kube-apiserver', [ca, certificates.ca.cert, etcdCa, serviceAccount.pub]),
     renderFilesPatch('kube-controller-manager', [ca, signingKey]),
   ]
@@ -148,6 +148,7 @@ export const renderPkiFiles = async (
         ...unit,
       },
       { ...secretFile(kubeletClientIssued, client.cert + client.key), ...unit },
+      // A kubelet that was kept from a kubeadm cluster continues with its own serving certificate.
       ...(machine.keep
         ? []
         : [

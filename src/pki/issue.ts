@@ -1,3 +1,5 @@
+// Generates keys, and builds and signs X.509 certificates for CAs and leaves. Stores nothing.
+
 import {
   createHash,
   createPrivateKey,

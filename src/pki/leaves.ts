@@ -1,3 +1,6 @@
+// The local store of leaf (non-CA) certificates. A stored leaf is reused while it is current, so
+// that applying the same cluster file changes no file on the machines.
+
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -66,7 +69,7 @@ const isCurrent = (
       actual.ip.join() === desired.ip.join() &&
       actualUsages.join() === desiredUsages.join() &&
       Date.parse(certificate.validTo) >= minExpiryMs &&
-      // A clock that was in the future may have issued it.
+      // Reject a certificate that is not valid yet: a clock that ran ahead may have issued it.
       issuedMs <= nowMs &&
       // Both are in whole seconds, as in certificates.
       issuedMs >= Math.floor((sinceMs - backdateMs) / 1000) * 1000 &&
@@ -108,10 +111,12 @@ export interface Leaves {
 }
 
 /**
- * Only `store` writes. With the others, `get` throws NotIssued for a leaf that does not exist, and
- * with `read` also for one that is due. quorate's own credentials are always renewed: read-only
- * commands must continue to work, otherwise nothing would show the warning about expiring
- * certificates.
+ * - `store`: issues and saves missing or outdated leaves.
+ * - `renew-in-memory`: renews outdated leaves without saving. Throws NotIssued for missing ones.
+ * - `read`: throws NotIssued for both.
+ *
+ * quorate's own credentials are renewed in every mode: read-only commands must continue to work,
+ * otherwise nothing would show the warning about expiring certificates.
  */
 type AccessMode = 'store' | 'renew-in-memory' | 'read'
 
@@ -159,7 +164,7 @@ const openStoredLeaves = (
 ): Leaves => ({
   get: async (id, subject) => {
     const renewedMs = await readFile(renewedFile(dir), 'utf8').then(Date.parse, fallBackTo(0))
-    // A time in the future is from a wrong clock. With it, no certificate would ever be new enough.
+    // Ignore a time in the future (a wrong clock), or no certificate would ever be new enough.
     const sinceMs = renewedMs > nowMs() ? 0 : renewedMs
     const path = join(leavesDirectory(dir), `${id}.pem`)
     const ca = cas.certificates[subject.authority]
@@ -174,12 +179,12 @@ const openStoredLeaves = (
     const requiredSubject = mode === 'read' ? { ...subject, lasting: false } : subject
     if (pair && isCurrent(pair, requiredSubject, ca, nowMs(), sinceMs)) return pair
 
-    // A reader gets credentials for itself without storing them. A missing kubeconfig of the user
-    // means that the cluster was never built.
-    const isTemporary =
+    // Read-only commands issue their own credentials in memory. The exception is the admin
+    // kubeconfig's (`operator/user`): if that is missing, the cluster was never built.
+    const isOperatorCredential =
       id.startsWith('operator/') && (storedPem !== undefined || id !== 'operator/user')
-    const isRenewed = mode === 'renew-in-memory' && storedPem !== undefined
-    if (mode !== 'store' && !isTemporary && !isRenewed) throw new NotIssued(id)
+    const renewsInMemory = mode === 'renew-in-memory' && storedPem !== undefined
+    if (mode !== 'store' && !isOperatorCredential && !renewsInMemory) throw new NotIssued(id)
 
     const newPair = await issueLeaf(subject, ca, nowMs())
     if (mode !== 'store') return newPair

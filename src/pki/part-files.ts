@@ -1,3 +1,6 @@
+// Loads the files of control plane "parts": the flags and files that a feature adds to a component,
+// such as an audit policy or an encryption configuration.
+
 import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'

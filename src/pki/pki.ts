@@ -1,3 +1,6 @@
+// The entry point to a cluster's certificates and keys: `openPki` for commands that may issue them,
+// `findPki` for those that only read.
+
 import { X509Certificate } from 'node:crypto'
 import { discardError } from '../base/trace.js'
 import { sharedKeyFiles } from '../features/encryption/pki.js'

@@ -1,3 +1,14 @@
+// Replaces certificate authorities in three phases. After each phase, all machines must have the
+// new files before the next one begins.
+//
+// - trust: the new CA exists; components trust both
+// - issue: the new CA signs all certificates; components trust both
+// - forget: components trust only the new CA
+//
+// The current phase is stored only in the certificate files: the first certificate belongs to the
+// CA that signs, and all are trusted. So another operator or a backup has it too. Each phase can be
+// repeated after a kill.
+
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,18 +21,6 @@ import { crossSign, generateCa, generateSigningKey, type KeyPair } from './issue
 import { sameKey } from './same-key.js'
 import { replaceFile } from './store.js'
 
-/**
- * Replaces certificate authorities in three phases. After each phase, all machines must have the
- * new files before the next one begins.
- *
- *   trust    the new CA exists; components trust both
- *   issue    the new CA signs all certificates; components trust both
- *   forget   components trust only the new CA
- *
- * The state of each phase is only in the certificate files: the first certificate belongs to the CA
- * that signs, all of them are trusted. So another operator or a backup has it too. Each phase can
- * be repeated after a kill.
- */
 export const rotationPhases = ['trust', 'issue', 'forget'] as const
 export type RotationPhase = (typeof rotationPhases)[number]
 
@@ -144,6 +143,7 @@ export const listRemainingPhases = async (
   rotation: Rotation,
 ): Promise<RotationPhase[]> => {
   const names = Object.keys(rotation) as RotationName[]
+  // For each CA, whether each of its certificates is an old one. The first certificate signs.
   const previousFlags = await Promise.all(
     names.map(async (name) =>
       (await readCertificates(dir, name)).map((pem) => rotation[name]?.includes(pem)),
@@ -244,7 +244,8 @@ const writeCrossSigned = async (dir: string, next: string, signingCert: string):
  */
 export const isSuccessor = (current: string, crossSigned: string, previous: string): boolean => {
   const keys = splitPemBlocks(previous)
-  // The latest is first, and the key of the next one signed it.
+  // Each cross-signed certificate is signed by its predecessor, so follow the chain from the
+  // oldest, which is last in the file.
   for (const block of splitPemBlocks(crossSigned).reverse()) {
     if (keys.some((key) => new X509Certificate(block).verify(createPublicKey(key)))) {
       keys.push(block)

@@ -7,6 +7,7 @@ export const sameKey = (pem: string, otherPem: string): boolean => {
   const key = createPublicKey(pem)
   const otherKey = createPublicKey(otherPem)
 
-  // With different types, `equals` leaves an error in OpenSSL, which Node throws in a later call.
+  // Compare the types first: if they differ, `equals` leaves an error in OpenSSL, which Node throws
+  // in a later call.
   return key.asymmetricKeyType === otherKey.asymmetricKeyType && key.equals(otherKey)
 }

@@ -1,3 +1,6 @@
+// Writes private files on this computer: directories 0700, files 0600, atomically. Each function
+// throws keys-not-written if writing fails.
+
 import { mkdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import {
@@ -9,11 +12,6 @@ import {
 import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
-
-/**
- * Private files on this computer: directories 0700, files 0600, written atomically. Throws
- * keys-not-written if writing fails.
- */
 
 const toWriteError = (path: string, cause: unknown): Error =>
   problemError('keys-not-written', { path, reason: describeError(cause) }, { cause })

@@ -1,3 +1,5 @@
+// The subject, SANs, usages and issuing CA of the leaf certificates in a cluster.
+
 import { isIP } from 'node:net'
 import { endpointAddresses, nodeAddresses } from '../features/dual-stack/model.js'
 import { hostedApiNames } from '../features/hosted/render/names.js'

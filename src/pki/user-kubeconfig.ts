@@ -1,3 +1,5 @@
+// Issues a kubeconfig with a short-lived client certificate, for `quorate kubeconfig --user`.
+
 import { X509Certificate } from 'node:crypto'
 import { parse, stringify } from 'yaml'
 import { problemError } from '../model/problem.js'

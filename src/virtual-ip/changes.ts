@@ -1,3 +1,6 @@
+// The lifecycle hooks that a virtual IP manager (keepalived or Pacemaker) implements for `apply`,
+// and the machine access that they get. src/steps/virtual-ip.ts calls them.
+
 import type { Cluster } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Timing } from '../model/timing.js'
@@ -64,34 +67,34 @@ export interface VipChanges {
   ownFiles: readonly string[]
   /** Whether it runs on a machine for this cluster, or would after a boot. */
   isOn(facts: MachineFacts): boolean
-  /** How many balancers must stay while others leave, because new ones can join only then. */
+  /** The minimum number of existing balancers that must remain, so that new ones can join them. */
   leastStaying: number
   /** Prepares the existing balancers, before the files of any machine change. */
-  introduce?: (site: VipContext) => Promise<Task | undefined>
-  /** Before the files of any machine change: stops on machines that lose the role. */
-  release(site: VipContext, previous: readonly Balancer[]): Promise<Task | undefined>
+  introduce?: (context: VipContext) => Promise<Task | undefined>
+  /** Stops the manager on machines that lose the balancer role, before any files change. */
+  release(context: VipContext, previous: readonly Balancer[]): Promise<Task | undefined>
   /** Called before a machine that is being removed from the cluster stops. */
-  leave?: (site: VipContext, host: Host) => Promise<void>
+  leave?: (context: VipContext, host: Host) => Promise<void>
   /**
-   * Starts on one balancer, if that needs no change of the others. Absent = its units start
-   * together with the proxy.
+   * Starts the manager on one balancer, if that needs no change to the others. If undefined, its
+   * units start together with the proxy.
    */
-  start?: (site: VipContext, balancer: Balancer) => Promise<void>
+  start?: (context: VipContext, balancer: Balancer) => Promise<void>
   /** Returns the remaining work, once all balancers have their files and their proxy. */
-  settle(site: VipContext): Promise<Task | undefined>
+  settle(context: VipContext): Promise<Task | undefined>
   /**
-   * Takes the virtual IP while another manager still has it. Returns the names of the balancers on
-   * which it holds an address now.
+   * Takes over the virtual IP when the cluster switches to this manager. `stepAside` is the old
+   * manager's. Returns the names of the balancers that now hold an address.
    */
-  claim(site: VipContext, stepAside: (host: Host) => Promise<void>): Promise<string[]>
-  /** No longer adds or removes an address on this machine. The other balancers continue. */
-  stepAside(site: VipContext, host: Host): Promise<void>
+  claim(context: VipContext, stepAside: (host: Host) => Promise<void>): Promise<string[]>
+  /** Makes the old manager stop adding or removing addresses on this one machine. */
+  stepAside(context: VipContext, host: Host): Promise<void>
   /**
-   * Stops for good. The addresses stay on the machines in `keeping`, where another manager holds
-   * them.
+   * Stops the manager permanently. The addresses stay on the machines in `keeping`, where the new
+   * manager holds them.
    */
   retire(
-    site: VipContext,
+    context: VipContext,
     balancers: readonly Balancer[],
     keeping: readonly string[],
   ): Promise<void>

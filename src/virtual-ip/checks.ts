@@ -1,5 +1,5 @@
-/** What the virtual IP checks in src/check/ need to know about a manager. */
+/** What the virtual IP checks in src/check/ need to know about keepalived or Pacemaker. */
 export interface VipChecks {
-  /** A command for a balancer that cannot take over the address. */
+  /** The command suggested to the user when a balancer cannot take over the virtual IP. */
   repair: string
 }

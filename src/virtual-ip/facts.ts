@@ -9,7 +9,7 @@ export type ManagerFacts = Pick<
   'standby' | 'vrrpState' | 'vote' | 'restrictions' | 'encrypted'
 >
 
-/** How the state of a manager is read on a balancer. */
+/** How the state of the virtual IP manager (keepalived or Pacemaker) is read on a balancer. */
 export interface VipFactsCollector {
   /**
    * A script of guest/ that is part of guest/observe/balancer-facts.sh, and may call its function

@@ -1,3 +1,6 @@
+// Describes the failures that `quorate drill` injects into a virtual IP manager (keepalived or
+// Pacemaker). The "holder" is the load balancer that has the virtual IP.
+
 import type { VipManagerFailure } from './outages.js'
 
 interface ManagerFault {
@@ -5,6 +8,7 @@ interface ManagerFault {
   id: string
   title: string
   description: string
+  /** Selects the predicted outage, in `Outages.own`. */
   predicted: VipManagerFailure
   /**
    * How many machines have the address meanwhile, if the fault itself decides that. Otherwise it
@@ -26,7 +30,7 @@ export interface VipProcessFault extends ManagerFault {
 /** A loss of the packets that the balancers exchange. */
 export interface TrafficFault extends ManagerFault {
   between: 'the holder and the others' | 'the holder and one other' | 'all'
-  /** A match of nftables. */
+  /** An nftables match for the packets to drop. */
   packets: string
 }
 

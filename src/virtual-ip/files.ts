@@ -3,7 +3,7 @@ import type { ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 
 export interface BalancerOptions {
-  /** A container, with few privileges. */
+  /** The machine is a lab container, with few privileges. */
   lab: boolean
   /** Interface of this machine whose subnet contains the virtual IP. */
   iface: string
@@ -11,7 +11,7 @@ export interface BalancerOptions {
   family?: 'rhel' | undefined
 }
 
-/** What a manager has on each balancer. */
+/** The files and units of a virtual IP manager (keepalived or Pacemaker) on each balancer. */
 export interface ManagerFiles {
   /** All its files without secrets. */
   render: (

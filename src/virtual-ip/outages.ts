@@ -1,3 +1,6 @@
+// The downtime predictions that each virtual IP manager (keepalived or Pacemaker) supplies. The
+// "holder" is the load balancer that has the virtual IP.
+
 import type { OutageSpan } from '../model/outage-span.js'
 import type { Timing } from '../model/timing.js'
 
@@ -8,8 +11,9 @@ import type { Timing } from '../model/timing.js'
 export type Outage = (timing: Timing, balancerCount: number) => OutageSpan
 
 /**
- * Failures of the manager's own processes and traffic. Each manager predicts the outage for those
- * that its faults refer to.
+ * Failures of the manager's own processes and packets. `vrrp-*` are keepalived's, `resources-*` are
+ * Pacemaker's, and the rest are Corosync's. `vrrp-split` is a split brain with two holders;
+ * `pair-cut` is packet loss between two balancers only.
  */
 export type VipManagerFailure =
   | 'vrrp-killed'
@@ -39,6 +43,7 @@ export interface Outages {
   proxyFrozen: Outage
   /** A machine that is not a balancer announces the address. */
   claimed: Outage
+  /** Failures of the manager itself. Covers those that its drill faults refer to. */
   own: Partial<Record<VipManagerFailure, Outage>>
   /** The rows for its own processes in the table of predicted outages. */
   rows: readonly { failure: string; outage: Outage }[]

@@ -1,6 +1,6 @@
 /**
- * The Debian packages of a manager, and how they share a host with the user's own services. Only
- * balancers get them.
+ * The Debian packages of keepalived or Pacemaker, and how they share a host with the user's own
+ * services. Only balancers get them.
  */
 export interface Packages {
   /** Paths that exist when the packages are installed. */

@@ -1,3 +1,6 @@
+// Predicts how long a load balancer's health check (proxy-check.ts) needs to detect a stopped or
+// frozen proxy, as a range from best to worst case.
+
 import { type OutageSpan, span } from '../model/outage-span.js'
 import type { Timing } from '../model/timing.js'
 

@@ -1,7 +1,7 @@
 import type { MachineSpec } from '../model/cluster.js'
 import type { Problem } from '../model/problem.js'
 
-/** What a manager requires of a cluster file. */
+/** What a virtual IP manager (keepalived or Pacemaker) requires of a cluster file. */
 export interface VipRules {
   fewestBalancers: number
   mostBalancers: number

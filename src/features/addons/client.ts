@@ -1,3 +1,5 @@
+// Reads and edits Helm releases directly in the Secrets where Helm stores them.
+
 import { gunzipSync, gzipSync } from 'node:zlib'
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'

@@ -1,3 +1,5 @@
+// Validation rules for `spec.addons` in the cluster file.
+
 import { existsSync, readFileSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../config/finding.js'
@@ -10,7 +12,7 @@ import { addonDefaults, type Chart } from './settings.js'
 
 const addonsPath = (...path: FieldPath): FieldPath => ['spec', 'addons', ...path]
 
-/** Reports what `parse` throws. `settingFiles` reports a file that cannot be read. */
+/** Reports what `parse` throws. Ignores I/O errors, which the `settingFiles` rule reports. */
 const validateFile = (
   field: FieldPath,
   path: string,
@@ -68,7 +70,11 @@ const findSourceError = ({ chart, path, repository, version }: Chart): string | 
   }
 
   if (chart === undefined) return 'it has neither chart nor path'
-  if (chart.includes('/') === (repository !== undefined)) {
+
+  // REPO/NAME and oci:// charts name their repository. Only a bare name needs `repository`.
+  const namesItsRepository = chart.includes('/')
+  const hasRepositoryField = repository !== undefined
+  if (namesItsRepository === hasRepositoryField) {
     return repository
       ? `with repository, chart is only a name, not ${chart}`
       : `nothing says which repository has ${chart}`

@@ -1,3 +1,5 @@
+// Finds add-on objects that are missing or not ready, and explains why. Changes nothing.
+
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
 import { getQualifiedKind, isReady } from '../../client/kubernetes-object.js'
@@ -46,12 +48,13 @@ const readyConditionByKind: Readonly<Record<string, string>> = {
 
 const workloadKinds = ['Deployment', 'StatefulSet', 'DaemonSet']
 
+/** Locates the Secret in which quorate records what it last applied for a group of add-ons. */
 export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordLocation => ({
   namespace: 'kube-system',
   name: `quorate-addons-${name}`,
 })
 
-/** Jobs and pods finish, and Kubernetes may then delete them. */
+/** Kubernetes may delete a finished Job or pod, so a missing one is not an error. */
 export const runsToCompletion = (object: KubernetesObject): boolean =>
   ['Job', 'Pod'].includes(getQualifiedKind(object))
 
@@ -111,10 +114,10 @@ export const getUnreadyReason = (object: KubernetesObject): string | undefined =
     return 'its controller has not seen it yet'
   }
 
-  const [desired = 0, updated = 0, ready = 0] =
-    object.kind === 'DaemonSet'
-      ? [status.desiredNumberScheduled, status.updatedNumberScheduled, status.numberReady]
-      : [spec.replicas, status.updatedReplicas, status.readyReplicas]
+  const isDaemonSet = object.kind === 'DaemonSet'
+  const desired = (isDaemonSet ? status.desiredNumberScheduled : spec.replicas) ?? 0
+  const updated = (isDaemonSet ? status.updatedNumberScheduled : status.updatedReplicas) ?? 0
+  const ready = (isDaemonSet ? status.numberReady : status.readyReplicas) ?? 0
   if (ready < desired) return `${ready} of ${desired} pods are ready`
 
   const isManualRollout =
@@ -166,7 +169,7 @@ const findPodFailure = async (
     waitingContainer?.state?.waiting?.reason ??
     status?.conditions?.find((condition) => condition.status === 'False')?.message
 
-  // Only a Deployment has a condition for pods that cannot be created.
+  // Only a Deployment reports uncreatable pods in a condition, so fall back to the events.
   return cause
     ? `${metadata?.name}: ${cause}`
     : findLastEventMessage(client, object, 'FailedCreate', call)

@@ -1,3 +1,5 @@
+// Validation rules for the IPv6 settings of the cluster file, and for changes to them.
+
 import {
   type Ipv6Subnet,
   normalizeIpv6Subnet,
@@ -24,8 +26,8 @@ const invalidSetting = (path: FieldPath, reason: string, hint: string): Finding 
   })
 
 /**
- * Global and unique local addresses. Link-local ones are not valid for a node, and need the name of
- * an interface.
+ * Accepts global (2000::/3) and unique local (fc00::/7) addresses. Link-local ones are not valid
+ * for a node, and need an interface name.
  */
 const isRoutable = (address: bigint): boolean => address >> 125n === 1n || address >> 121n === 0x7en
 
@@ -97,6 +99,7 @@ export const ipv6SubnetsUsable: Rule = ({ cluster, wire }) => {
     ]
   }
 
+  // Each node gets a /64 of the pod subnet.
   const nodeSubnetCount = 2 ** (64 - pods.length)
   const nodeWithoutSubnet = nodes(cluster).find((machine, i) => {
     const subnetNumber = plugin.kind === 'routed' ? podSubnetNumber(cluster, machine) : i
@@ -224,7 +227,8 @@ export const validateIpv6Change = (applied: Cluster, desired: Cluster): Problem[
     ),
     ...desired.machines.flatMap((machine, i) => {
       const appliedMachine = applied.machines.find((other) => isSameMachine(other, machine))
-      // A lab machine gets its addresses once.
+      // A lab machine (one without `ssh`) gets its addresses at creation, so they are fixed even if
+      // it is not a node.
       const isFixed =
         appliedMachine && (nodes(applied).includes(appliedMachine) || !appliedMachine.ssh)
       return isFixed

@@ -1,9 +1,9 @@
+// A cluster's addresses and subnets in both IP families. IPv6 addresses are normalized to the short
+// form that tools print. Lists have IPv4 first, which makes it the primary IP family in Kubernetes.
+
 import { formatIpv6, normalizeIpv6, normalizeIpv6Subnet, parseIpv6 } from '../../base/ipv6.js'
 import { type Cluster, listApiEndpointAddresses, type MachineSpec } from '../../model/cluster.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
-
-// An IPv6 address can be written in several ways. These functions return the short form that tools
-// print. Lists have IPv4 first, which makes it the primary IP family in Kubernetes.
 
 export type Ipv6Subnets = Record<keyof typeof defaultIpv6Subnets, string>
 

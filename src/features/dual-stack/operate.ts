@@ -12,9 +12,14 @@ export const validateIpv6VirtualIp = async ({
   baseline,
   session,
 }: ChangeContext): Promise<Problem[]> => {
-  const { cluster, applied, served } = baseline
+  const { cluster, applied, served: hasBeenInService } = baseline
   const address = getIpv6Address(cluster.endpoint)
-  if (!address || !applied || !served || address === getIpv6Address(applied.cluster.endpoint)) {
+  if (
+    !address ||
+    !applied ||
+    !hasBeenInService ||
+    address === getIpv6Address(applied.cluster.endpoint)
+  ) {
     return []
   }
 
@@ -35,7 +40,8 @@ export const validateIpv6VirtualIp = async ({
     balancers(cluster).map((machine) => queryHolder(machine.name, getIpv6Address(machine) ?? '')),
   )
 
-  // After an interrupted change, a load balancer may hold the address already.
+  // `has` means that a load balancer holds the address itself, as after an interrupted change. That
+  // is no conflict.
   const holder = responses.includes('has') ? undefined : responses.find(Boolean)
   return holder ? [problem('virtual-ip-in-use', { address, holder })] : []
 }

@@ -1,3 +1,6 @@
+// Compares two EncryptionConfigurations, and searches etcd for objects that still need a key or
+// provider that the new one drops.
+
 import { parse } from 'yaml'
 import type { MemberClient } from '../../etcd/access.js'
 
@@ -120,6 +123,7 @@ export const findObjectUsingCipher = async (
 ): Promise<string | undefined> => {
   for (const resourcePrefix of getKeyPrefixes(resource)) {
     const start = `${prefix}/${resourcePrefix}`
+    // "0" follows "/" in ASCII, so this range covers every key with the prefix.
     const rangeEnd = `${start.slice(0, -1)}0`
     for (let from: string | undefined = start; from !== undefined; ) {
       const { kvs, more }: Awaited<ReturnType<MemberClient['range']>> = await client.range(from, {

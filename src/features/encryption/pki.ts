@@ -1,3 +1,15 @@
+// State changes of the Secret encryption keys. A "form" is how a Secret is stored: a key name, or
+// `identity` for unencrypted. Enabling encryption, rotating the key and disabling encryption all go
+// through the same three phases:
+//
+// - read: all API servers get the next key, and do not write with it
+// - write: they write with it; then all Secrets are written again
+// - forget: they lose the previous key
+//
+// An API server can always read what servers in the previous and the next phase write. So a phase
+// can be interrupted, or rolled back on one machine. `withWriteForm` and `withoutOldKeys` require
+// that all API servers have started with the current state; the other changes are always safe.
+
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
@@ -14,19 +26,6 @@ import {
   sharedKeysPath,
   unencrypted,
 } from './render.js'
-
-/**
- * State changes of the Secret encryption keys. Enabling encryption, rotating the key and disabling
- * encryption all go through the same three phases:
- *
- *   read     all API servers get the next key, and do not write with it
- *   write    they write with it; then all Secrets are written again
- *   forget   they lose the previous key
- *
- * An API server can always read what servers in the previous and the next phase write. So a phase
- * can be interrupted, or rolled back on one machine. `withWriteForm` and `withoutOldKeys` require
- * that all API servers have started with the current state; the other changes are always safe.
- */
 
 export const generateEncryptionKey = (): EncryptionKey => ({
   name: `quorate-${randomBytes(6).toString('hex')}`,
@@ -83,7 +82,7 @@ export const withoutOldKeys = (from: EncryptionState): EncryptionState =>
 export const withBackupKeys = (from: EncryptionState, other: EncryptionState): EncryptionState => {
   const serial = Math.max(from.serial, other.serial)
 
-  // `next` guarantees that no Secret is encrypted with that key.
+  // `next` promises that no Secret uses that key yet, so clear it if the backup's Secrets may.
   const isNextInUse = other.forms.some((form) => form === from.next && form !== other.next)
   const next = isNextInUse ? undefined : from.next
   const isKnown =

@@ -1,3 +1,6 @@
+// The file in which quorate stores the Secret encryption keys, and the EncryptionConfiguration that
+// is rendered from it.
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
@@ -47,7 +50,7 @@ export const parseEncryption = (text: string, file: string, machine?: string): E
   try {
     JSON.parse(text)
   } catch (error) {
-    // The message of the parser would quote the text.
+    // Drop the parser's message, because it could quote a key.
     discardError(error)
     throw problemError(
       'saved-record-damaged',
@@ -104,7 +107,8 @@ export const encryptionConfig: PartFile = {
   name: 'hardened-encryption.yaml',
   secret: async ({ dir, readOnly }) => {
     const encryption = await readEncryption(dir)
-    // A plan creates no key, but must show what restarts.
+    // A plan (`readOnly`) creates no key, but must show what restarts, so it tolerates missing
+    // keys.
     if (encryption || readOnly) return renderEncryptionConfig(encryption ?? unencrypted)
     throw problemError('encryption-keys-missing', { path: join(dir, encryptionKeysFileName) })
   },

@@ -1,3 +1,5 @@
+// Which parts of the hardened security profile apply. The user's own flags replace single parts.
+
 import type { Cluster } from '../../model/cluster.js'
 
 export const isHardened = ({ security }: Pick<Cluster, 'security'>): boolean =>

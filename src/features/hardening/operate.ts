@@ -8,10 +8,10 @@ import { protectFiles } from './steps/private-files.js'
 
 /** The phases of the hardened profile, for a cluster that has it, or may have had it. */
 export const contributeHardening = async ({ cluster, state }: Session): Promise<Contribution> => {
-  const files = await readPossibleSpecs(state)
-  if (![cluster, ...files].some(isHardened)) return {}
+  const recordedSpecs = await readPossibleSpecs(state)
+  if (![cluster, ...recordedSpecs].some(isHardened)) return {}
 
-  const [runningCluster] = files
+  const [runningCluster] = recordedSpecs
   const isNewlyEnforced = runningCluster !== undefined && !enforcesBaseline(runningCluster)
   const { before, after } = exemptWorkloads(isNewlyEnforced)
 

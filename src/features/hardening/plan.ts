@@ -23,6 +23,7 @@ export const hardeningStage = (cluster: Cluster): Stage => ({
       same('control-plane/start'),
     ]),
   ],
+  // Phases of other stages that wait for these. `claims/hold` runs the final health checks.
   delays: {
     'control-plane/start': [all('hardening/exempt')],
     'claims/hold': [all('hardening/namespaces'), all('hardening/files')],

@@ -1,3 +1,6 @@
+// A hosted control plane runs as pods in another cluster, the host cluster. These checks compare
+// what the host cluster reports with how the API servers respond.
+
 import {
   type Check,
   checkUnknown,
@@ -102,7 +105,7 @@ const evaluateEndpoints = (
   return [...findings, ...shortfall]
 }
 
-const reached = defineCheck({
+const reachability = defineCheck({
   id: 'hosted/reached',
   description: 'an API server answers /readyz at every node of the host cluster that has one',
   needs: ['hosted', 'api-servers'],
@@ -197,4 +200,4 @@ const address = defineCheck({
 })
 
 /** Health checks for a control plane that runs as pods in a host cluster. */
-export const hostedChecks: readonly Check[] = [replicas, address, reached, versions, budgets]
+export const hostedChecks: readonly Check[] = [replicas, address, reachability, versions, budgets]

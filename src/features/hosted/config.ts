@@ -1,3 +1,6 @@
+// Cluster file validation for the node port range, and for a hosted control plane: one that runs as
+// pods in another cluster (`host`).
+
 import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../../base/ipv4.js'
 import { defaults } from '../../config/defaults.js'
 import { errorAt, type FieldPath, type Finding, warningAt } from '../../config/finding.js'
@@ -56,7 +59,7 @@ export const nodePorts: Rule = ({ cluster }) => {
 export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
   if (!wire.spec.controlPlane?.hosted) return []
 
-  const roles = cluster.machines.flatMap((machine, i) =>
+  const roleFindings = cluster.machines.flatMap((machine, i) =>
     machine.roles.flatMap((role, j) =>
       role === 'control-plane' || role === 'balancer'
         ? [
@@ -69,7 +72,7 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
     ),
   )
 
-  const balancer =
+  const balancerFindings =
     cluster.balancer === 'node-local'
       ? []
       : [
@@ -78,10 +81,10 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
           }),
         ]
 
-  const extraEndpoints = cluster.endpoint.also
+  const endpointFindings = cluster.endpoint.also
     ? [errorAt('endpoint-fixed-when-hosted', ['spec', 'endpoint', 'also'])]
     : []
-  return [...balancer, ...extraEndpoints, ...roles]
+  return [...balancerFindings, ...endpointFindings, ...roleFindings]
 }
 
 const isInAddressPool = (host: Cluster, address: string): boolean => {
@@ -177,7 +180,8 @@ export const endpointIsFree: Rule = ({ cluster: { hosted, machines, endpoint, ne
 }
 
 const subnetsOverlap = (a: string, b: string): boolean => {
-  const [first, second] = [parseCidr(a), parseCidr(b)]
+  const first = parseCidr(a)
+  const second = parseCidr(b)
   return first !== undefined && second !== undefined && rangesOverlap(first, second)
 }
 
@@ -230,8 +234,8 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
       ]
     : []
 
-  // Conflicts in the host cluster's own file are reported here too, because this file chose the
-  // host cluster.
+  // `finding.cluster` indexes the list, so 1 is this cluster. Conflicts in the host cluster's own
+  // file are reported too, at the field that chose the host cluster.
   const sharedFindings = validateTogether([host, cluster]).map((finding) =>
     finding.cluster === 1 ? finding : { ...finding, path: hostedPath('cluster') },
   )

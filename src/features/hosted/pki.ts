@@ -1,3 +1,5 @@
+// The certificates, keys and kubeconfigs of a control plane that runs as pods in a host cluster.
+
 import type { Cluster } from '../../model/cluster.js'
 import { type CertificateAuthorities, getSigningFiles, getTrustBundle } from '../../pki/cas.js'
 import { renderKubeconfig } from '../../pki/kubeconfig.js'

@@ -12,7 +12,9 @@ export interface HostedPods {
   apiServers(): string[]
 }
 
-/** Pods rarely change their node, and the host cluster should not be loaded. */
+/**
+ * Polling can be slow: pods rarely change their node, and the host cluster should not be loaded.
+ */
 const everyMs = 2000
 
 /** Queries the host cluster repeatedly until the signal aborts. Never throws. */

@@ -1,7 +1,5 @@
-/**
- * What `spec.metrics` offers to Prometheus: the contract between the machines, the scrape
- * configuration and the rules.
- */
+// The scrape jobs, ports and metric names of `spec.metrics`. The services on the machines, the
+// scrape configuration and the alert rules all depend on them.
 
 import { type Cluster, hasVirtualIp, type MachineSpec, type Role } from '../../model/cluster.js'
 import { getProxyKind } from '../../model/proxy.js'
@@ -18,8 +16,8 @@ export const metricsPorts: Readonly<Record<ScrapeJob, number>> = {
 }
 
 /**
- * The label `job`, and the name of the job's headless Service. kube-prometheus has rules for the
- * plain names.
+ * The label `job`, and the name of the job's headless Service. The prefix keeps kube-prometheus's
+ * own rules, which select the plain names, from matching.
  */
 export const jobName = (job: ScrapeJob | 'exporter'): string => `quorate-${job}`
 

@@ -1,3 +1,5 @@
+// Implements `quorate metrics config`.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -37,7 +39,7 @@ const usageError = (message: string, hint: string): Error =>
 
 const resolveRunbookUrl = (url: string | undefined): string => {
   if (url === undefined) return pathToFileURL(packageFile('docs/reference/codes.md')).href
-  // Prometheus would run what is in braces as a template.
+  // Braces are rejected, because Prometheus would evaluate them as a template.
   if (/^https?:\/\/[^\s#{}]+$/.test(url)) return url
 
   throw usageError(

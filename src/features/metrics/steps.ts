@@ -11,7 +11,7 @@ interface MetricsServiceState {
   /** Units that the machine needs. */
   desired: string[]
   /** Desired units that are not active. */
-  idle: string[]
+  inactive: string[]
   /** Files that the machine no longer needs. */
   unused: string[]
 }
@@ -27,7 +27,7 @@ const inspectMetricsServices = (
 
   return {
     desired,
-    idle: desired.filter((unit) => units[unit] !== 'active'),
+    inactive: desired.filter((unit) => units[unit] !== 'active'),
     unused: metricsPaths.filter((path) => files[path] !== undefined && !paths.includes(path)),
   }
 }
@@ -42,11 +42,13 @@ export const withMetrics = (configure: StepWork): StepWork => ({
     const status = await configure.observe(ctx, machine)
     if (status.state === 'blocked') return status
 
-    const { idle, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
-    if (idle.length + unused.length === 0) return status
+    const { inactive, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
+    if (inactive.length + unused.length === 0) return status
 
     const reason =
-      idle.length > 0 ? `${idle.join(' and ')} not running` : 'files of disabled metrics remain'
+      inactive.length > 0
+        ? `${inactive.join(' and ')} not running`
+        : 'files of disabled metrics remain'
     const deleted = unused.map((path): Difference => ({ of: path, action: 'delete', lines: [] }))
 
     return {
@@ -57,9 +59,9 @@ export const withMetrics = (configure: StepWork): StepWork => ({
     }
   },
   run: async (ctx, machine) => {
-    const { desired, idle, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
+    const { desired, inactive, unused } = inspectMetricsServices(ctx, await ctx.facts(machine))
     await configure.run(ctx, machine)
-    if (idle.length + unused.length === 0) return
+    if (inactive.length + unused.length === 0) return
 
     const script = guestScript('steps/metrics-services.sh', {
       wanted: desired.join(' '),

@@ -12,8 +12,8 @@ export const contributeProxyCleanup = async ({
 }: Session): Promise<Contribution> => {
   if (getKubeProxyMode(cluster) !== 'nftables') return {}
 
-  const files = await readPossibleSpecs(state)
-  if (!files.some(usesIptables)) return {}
+  const recordedSpecs = await readPossibleSpecs(state)
+  if (!recordedSpecs.some(usesIptables)) return {}
 
   return { stages: [proxyModeStage], work: { 'takeover/proxy-rules': removePreviousProxyRules } }
 }

@@ -13,5 +13,6 @@ export const proxyModeStage: Stage = {
       all('cluster/objects'),
     ]),
   ],
+  // The final health checks (`claims/hold`) wait for the cleanup.
   delays: { 'claims/hold': [all('takeover/proxy-rules')] },
 }

@@ -21,8 +21,8 @@ const runRulesScript = (
   )
 
 /**
- * The rules of kube-proxy's previous mode would keep sending requests to pods that no longer exist.
- * Its new image cannot remove them.
+ * Removes the iptables or IPVS rules of kube-proxy's previous mode, which would keep sending
+ * requests to pods that no longer exist. The new kube-proxy image cannot remove them.
  */
 export const removePreviousProxyRules: StepWork = {
   observe: async (ctx, machine) =>

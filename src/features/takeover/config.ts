@@ -1,3 +1,6 @@
+// Removes `keep` settings, which list what an adopted cluster still runs as kubeadm installed it,
+// from a cluster file. Edits the text directly, to preserve comments and formatting.
+
 import { isMap, isNode, isScalar, isSeq, parseDocument, type YAMLMap } from 'yaml'
 
 type TextRange = [from: number, to: number]

@@ -1,3 +1,6 @@
+// After quorate takes over a kubeadm cluster, the `keep` fields of the cluster file list what stays
+// as it was installed. A machine is "kept" while it has `keep`, and "released" when it loses it.
+
 import { parseCidr, rangesOverlap } from '../../base/ipv4.js'
 import { type Cluster, isSameMachine, type MachineSpec } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
@@ -14,8 +17,9 @@ export const verifiesKubelets = (cluster: Cluster): boolean =>
   !cluster.keep?.unverifiedKubelets && keptMachines(cluster).length === 0
 
 /**
- * With nftables, kube-proxy drops every packet to an unused address of the Service subnet, so
- * machines in it could not reach each other.
+ * Whether kube-proxy must stay in its old mode, because the Service and machine subnets overlap. In
+ * nftables mode it drops every packet to an unused Service address, so the machines could not reach
+ * each other.
  */
 export const needsKeptProxy = (cluster: Cluster): boolean => {
   const services = parseCidr(cluster.network.serviceSubnet)

@@ -10,7 +10,7 @@ export interface TakeoverNeeds {
    * it.
    */
   releasesPort: boolean
-  /** The running control planes, if the endpoint moves away from one of them. */
+  /** The control planes that need new SANs, because the endpoint moves away from one of them. */
   renamed?: readonly string[]
 }
 
@@ -69,6 +69,8 @@ export const takeoverStage = ({ machines, releasesPort, renamed = [] }: Takeover
         { awaits: true, rollout: oneByOne },
       ),
     ],
+    // Each regular phase on the left waits for those on the right. `claims/hold` runs the final
+    // health checks.
     delays: {
       'machines/renew': [same('takeover/files')],
       'machines/upload': [all('takeover/names')],

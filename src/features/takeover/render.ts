@@ -1,3 +1,6 @@
+// Applies the cluster file's `keep` settings to the rendered configuration. They list what stays
+// unchanged in a cluster that was adopted from kubeadm.
+
 import { getComponentImage, getComponentVersion } from '../../bundle/pins.js'
 import { getEtcdBundlePart, getEtcdMinor } from '../../config/etcd-versions.js'
 import { limitsBackOff } from '../../config/kubelet-versions.js'

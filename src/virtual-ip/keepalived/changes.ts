@@ -1,3 +1,6 @@
+// Starts and stops keepalived when load balancers are added or removed, or when the cluster
+// switches to or from Pacemaker. `VipChanges` says when each hook runs.
+
 import { until } from '../../base/until.js'
 import { balancers, listApiEndpointAddresses } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
@@ -9,12 +12,12 @@ import {
   type VipChanges,
   type VipContext,
 } from '../changes.js'
-import { keepalivedConfigPath as config, withPeers } from './config.js'
+import { keepalivedConfigPath as configPath, withPeers } from './config.js'
 
 const unit = 'keepalived.service'
 
 const isRunning = ({ facts }: Balancer): boolean =>
-  facts.units[unit] === 'active' && facts.written.includes(config)
+  facts.units[unit] === 'active' && facts.written.includes(configPath)
 
 const holdsAddress = ({ cluster }: VipContext, balancer: Balancer): boolean =>
   listHeldAddresses(balancer, listApiEndpointAddresses(cluster)).length > 0
@@ -60,13 +63,14 @@ const waitForHolders = (
 }
 
 /** Stops keepalived. Holders of an address stop last, so that it moves only once. */
-const retire: VipChanges['retire'] = async (site, retiring, keeping) => {
+const retire: VipChanges['retire'] = async (context, retiring, keeping) => {
+  // Standbys (0), then holders (1), then the machines where the new manager keeps the address (2).
   const getStopOrder = (balancer: Balancer): number =>
-    keeping.includes(balancer.name) ? 2 : Number(holdsAddress(site, balancer))
+    keeping.includes(balancer.name) ? 2 : Number(holdsAddress(context, balancer))
 
   for (const balancer of [...retiring].sort((a, b) => getStopOrder(a) - getStopOrder(b))) {
     await balancer.run('virtual-ip/keepalived/retire.sh', {
-      config,
+      config: configPath,
       keep: keeping.includes(balancer.name) ? 'yes' : '',
     })
   }
@@ -77,15 +81,15 @@ const retire: VipChanges['retire'] = async (site, retiring, keeping) => {
  * each other while they run.
  */
 export const changes: VipChanges = {
-  config,
+  config: configPath,
   ownFiles: [],
   isOn: ({ units, written, disabled = [] }) =>
-    written.includes(config) && (units[unit] === 'active' || !disabled.includes(unit)),
+    written.includes(configPath) && (units[unit] === 'active' || !disabled.includes(unit)),
   leastStaying: 0,
 
-  introduce: async (site) => {
-    const running = (await site.balancers()).filter(isRunning)
-    const specs = balancers(site.cluster)
+  introduce: async (context) => {
+    const running = (await context.balancers()).filter(isRunning)
+    const specs = balancers(context.cluster)
     const notRunning = specs.filter(
       ({ name }) => !running.some((balancer) => balancer.name === name),
     )
@@ -93,7 +97,7 @@ export const changes: VipChanges = {
 
     const updatePeers = async (balancer: Balancer): Promise<void> => {
       const spec = specs.find(({ name }) => name === balancer.name)
-      if (spec) await balancer.amend(config, (text) => withPeers(text, site.cluster, spec))
+      if (spec) await balancer.amend(configPath, (text) => withPeers(text, context.cluster, spec))
       // Also if the file is unchanged, because an earlier run may have ended before the reload.
       await balancer.sh(`systemctl reload ${unit}`)
     }
@@ -104,35 +108,37 @@ export const changes: VipChanges = {
     }
   },
 
-  release: async (site, previous) => {
+  release: async (context, previous) => {
     const running = previous.filter(isRunning)
     // Without another load balancer, clients still need these. They stop at the end of the change.
-    if (running.length === 0 || !(await site.balancers()).some(isRunning)) return undefined
+    if (running.length === 0 || !(await context.balancers()).some(isRunning)) return undefined
 
     return {
       reason: `${joinHostNames(running)} no longer a load balancer`,
-      run: () => retire(site, running, []),
+      run: () => retire(context, running, []),
     }
   },
 
-  settle: async (site) => {
-    const idle = (await site.balancers()).filter(({ facts }) => facts.units[unit] !== 'active')
-    if (idle.length === 0) return undefined
+  settle: async (context) => {
+    const inactive = (await context.balancers()).filter(
+      ({ facts }) => facts.units[unit] !== 'active',
+    )
+    if (inactive.length === 0) return undefined
 
     return {
-      reason: `keepalived does not run on ${joinHostNames(idle)}`,
-      run: async () => void (await Promise.all(idle.map((balancer) => start(balancer)))),
+      reason: `keepalived does not run on ${joinHostNames(inactive)}`,
+      run: async () => void (await Promise.all(inactive.map((balancer) => start(balancer)))),
     }
   },
 
   // keepalived removes the address when it starts. So it starts on a standby, and two balancers
   // serve until the other manager has stopped.
-  claim: async (site, stepAside) => {
-    const reachable = await site.balancers()
+  claim: async (context, stepAside) => {
+    const reachable = await context.balancers()
     const running = reachable.filter(isRunning)
 
     if (running.length === 0) {
-      const standby = reachable.find((balancer) => !holdsAddress(site, balancer)) ?? reachable[0]
+      const standby = reachable.find((balancer) => !holdsAddress(context, balancer)) ?? reachable[0]
       if (standby) {
         await stepAside(standby)
         await start(standby)
@@ -140,11 +146,11 @@ export const changes: VipChanges = {
       }
     }
 
-    const holders = await waitForHolders(site, running)
+    const holders = await waitForHolders(context, running)
     return holders.map(({ name }) => name)
   },
 
-  // A standby adds no address while it hears the holder.
+  // Nothing to do: a standby adds no address while it receives the holder's adverts.
   stepAside: async () => {},
   retire,
 }

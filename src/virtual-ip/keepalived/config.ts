@@ -1,3 +1,5 @@
+// Renders keepalived.conf: a unicast VRRP instance for each virtual IP, tracking the local proxy.
+
 import { toWholeSeconds } from '../../base/duration.js'
 import { getIpv6Address } from '../../features/dual-stack/model.js'
 import {

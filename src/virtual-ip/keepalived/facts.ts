@@ -1,6 +1,9 @@
+// Reads keepalived's state on a load balancer. The `standby` fact is `ready`, or the reason why the
+// machine cannot take the virtual IP.
+
 import type { VipFactsCollector } from '../facts.js'
 
-/** keepalived starts its health check of the proxy every one or two seconds. */
+/** keepalived checks the proxy every one or two seconds, so a gap this long means that it hangs. */
 const hungAfterSeconds = 15
 
 export const facts: VipFactsCollector = {
@@ -11,8 +14,8 @@ export const facts: VipFactsCollector = {
       : 'keepalived.service',
   }),
   waitsMs: 0,
-  // Scripts that an earlier version of quorate installed record neither the state nor the time of
-  // the health check.
+  // Scripts from earlier quorate versions record neither the state nor the time of the health
+  // check, so missing lines count as healthy.
   parse: (lines, { holds }) => {
     const [unitState] = lines('keepalived')
     const secondsSinceCheck = Number(lines('checked')[0] ?? 0)

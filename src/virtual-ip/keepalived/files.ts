@@ -6,7 +6,7 @@ import type { BalancerOptions, ManagerFiles } from '../files.js'
 import { proxyHealthCheckFile } from '../proxy-check.js'
 import { keepalivedConfigPath, masterDownMs, renderKeepalived, vrrpStateScript } from './config.js'
 
-/** Longer than any standby waits before it takes over. */
+/** The restart delay: the slowest standby's takeover time plus a margin, rounded up to 50 ms. */
 const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1) + 250) / 50) * 50
 
 /**

@@ -1,3 +1,6 @@
+// Predicts the downtime of the virtual IP under keepalived, as a range (`span`) for each failure.
+// The "holder" is the VRRP master, and a "standby" is a backup.
+
 import {
   combineSequential,
   noOutage,

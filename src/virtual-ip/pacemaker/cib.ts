@@ -1,3 +1,6 @@
+// Renders Pacemaker's configuration (the CIB). Each virtual IP follows the "turn" resource, which
+// replaces fencing: it starts only when the previous holder must have released the address.
+
 import { toWholeSeconds } from '../../base/duration.js'
 import { type Cluster, listApiEndpointAddresses } from '../../model/cluster.js'
 import type { Timing } from '../../model/timing.js'
@@ -59,8 +62,8 @@ const clusterOptions = (times: PacemakerTimes, id = `${idPrefix}options`): CibOb
       'no-quorum-policy': 'stop',
       'dc-deadtime': duration(times.deadtimeMs),
       // Added to the timeout of an action whose result does not arrive. The default is a minute.
-      'cluster-delay': duration(times.tokenMs + times.consensusMs),
-      // Pacemaker would delay actions on a busy machine.
+      // Added to the timeout of an action whose result does not arrive. Shortened from the default
+      // of a minute. Effectively disables throttling, which would delay actions on a busy machine.
       'load-threshold': '1000%',
       'pe-input-series-max': 100,
       'pe-warn-series-max': 100,
@@ -111,6 +114,7 @@ const primitive = (
   ])
 }
 
+/** Keeps the virtual IP away from balancers whose proxy does not respond. */
 const proxyConstraint = (id = `${turnId}-needs-proxy`): CibObject =>
   buildCibObject('constraints', 'rsc_location', id, { rsc: turnId }, [
     renderElement('rule', { id: `${id}-rule`, score: '-INFINITY', 'boolean-op': 'or' }, [
@@ -129,8 +133,9 @@ const proxyConstraint = (id = `${turnId}-needs-proxy`): CibObject =>
   ])
 
 /**
- * A /32 is never the source of a new connection. IPaddr2 finds the interface by the subnet, so its
- * name may differ between balancers.
+ * The resource and constraints of one virtual IP. It is a /32, so that it is never the source of a
+ * new connection. IPaddr2 finds the interface by the subnet, so its name may differ between
+ * balancers.
  */
 const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => {
   const id = addressId(address)

@@ -1,3 +1,6 @@
+// Parses the state of Corosync and Pacemaker on a load balancer from the output of
+// guest/virtual-ip/pacemaker/facts.sh. `lines(tag)` returns the output lines with that tag.
+
 import type { VoteFacts } from '../../model/observed.js'
 import type { GetTaggedLines, VipFactsCollector } from '../facts.js'
 import { files } from './files.js'
@@ -98,6 +101,7 @@ export const facts: VipFactsCollector = {
     }
 
     const restrictions = isResponsive ? listPacemakerRestrictions(status) : undefined
+    // The first reason why this balancer cannot take the virtual IP, or `ready`.
     const standby =
       describeStoppedDaemon(lines) ??
       vote.error ??

@@ -2,7 +2,9 @@ import type { VipFaults } from '../faults.js'
 import { corosyncPort, corosyncUnit, pacemakerUnit } from './names.js'
 
 const corosync = { component: 'Corosync', program: 'corosync', unit: corosyncUnit }
-/** pacemakerd alone decides nothing, and its daemons outlive it. */
+/**
+ * The pattern matches all daemons, because pacemakerd decides nothing and the others outlive it.
+ */
 const pacemaker = { component: 'Pacemaker', program: 'pacemaker*', unit: pacemakerUnit }
 const packets = `udp dport ${corosyncPort}`
 

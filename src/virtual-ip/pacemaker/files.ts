@@ -1,3 +1,6 @@
+// The files of a load balancer with Pacemaker: corosync.conf, systemd drop-ins, the "turn" resource
+// agent that replaces fencing, and two helper services that watch the quorum and the proxy.
+
 import { toWholeSeconds } from '../../base/duration.js'
 import { type Cluster, listApiEndpointAddresses } from '../../model/cluster.js'
 import type { ManagedFile } from '../../model/managed-file.js'

@@ -10,7 +10,8 @@ import { packages } from './packages.js'
 import { rules } from './rules.js'
 
 /**
- * A majority of the balancers decides which one has the address. Without a majority, none has it.
+ * Manages the virtual IP with Corosync and Pacemaker. A majority of the balancers decides which one
+ * has the address. Without a majority, none has it.
  */
 export const pacemaker: VirtualIpManager = {
   id: 'pacemaker',

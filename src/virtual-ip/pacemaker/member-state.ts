@@ -4,14 +4,14 @@ import type { Member, Membership } from './membership.js'
 /** One machine's view of the Corosync cluster. The lists are empty if its Corosync does not run. */
 export interface MemberState<H extends Host = Host> extends Membership {
   host: H
-  /** Digest of its key. */
+  /** Digest of its Corosync authkey. */
   key: string | undefined
   /** Its configuration has changed since Corosync has read it. */
   isChanged: boolean
   isQuorate: boolean
   /** Services that do not run. */
   idle: string[]
-  /** The nodes that Pacemaker remembers. */
+  /** The nodes that Pacemaker knows, which can include some that Corosync no longer lists. */
   remembered: { id: number; name: string | undefined }[]
 }
 

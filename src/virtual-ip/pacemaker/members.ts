@@ -1,3 +1,6 @@
+// Changes the Corosync membership on the load balancers: reads their state, runs one task, and
+// reads again until nothing is left. membership.ts decides which change is safe next.
+
 import { randomBytes } from 'node:crypto'
 import { until } from '../../base/until.js'
 import { problemError } from '../../model/problem.js'
@@ -13,32 +16,41 @@ import {
 import { findNextMembershipMove, type Member, type MemberIdentity } from './membership.js'
 import { corosyncConfigPath } from './names.js'
 
+/**
+ * The commands of member.sh. `mark` flags a configuration change that Corosync has not loaded yet.
+ */
 type MemberCommand = 'state' | 'key' | 'mark' | 'unmark' | 'reload' | 'stop' | 'start' | 'forget'
 
 export const runMemberCommand = (
-  site: VipContext,
+  context: VipContext,
   host: Host,
   command: MemberCommand,
   parameters: Readonly<Record<string, string>> = {},
 ): Promise<string> =>
   host.run('virtual-ip/pacemaker/member.sh', {
     verb: command,
-    units: site.units.join(' '),
+    units: context.units.join(' '),
     ...parameters,
   })
 
 export const readMemberStates = <H extends Host>(
-  site: VipContext,
+  context: VipContext,
   hosts: readonly H[],
 ): Promise<MemberState<H>[]> =>
   Promise.all(
-    hosts.map(async (host) => parseMemberState(host, await runMemberCommand(site, host, 'state'))),
+    hosts.map(async (host) =>
+      parseMemberState(host, await runMemberCommand(context, host, 'state')),
+    ),
   )
 
 const nodelistPattern = /^nodelist \{$[\s\S]*?^\}$/m
 
-const writeNodeList = (site: VipContext, host: Host, members: readonly Member[]): Promise<void> => {
-  const fullConfig = renderCorosync(site.cluster, site.timing, members)
+const writeNodeList = (
+  context: VipContext,
+  host: Host,
+  members: readonly Member[],
+): Promise<void> => {
+  const fullConfig = renderCorosync(context.cluster, context.timing, members)
   return host.amend(corosyncConfigPath, (text) =>
     nodelistPattern.test(text)
       ? text.replace(nodelistPattern, () => nodelistPattern.exec(fullConfig)?.[0] ?? '')
@@ -48,18 +60,18 @@ const writeNodeList = (site: VipContext, host: Host, members: readonly Member[])
 
 /** Changes the files of the members, then lets all of them read theirs at once. */
 export const reconfigure = async <H extends Host>(
-  site: VipContext,
+  context: VipContext,
   hosts: readonly H[],
   write: (host: H) => Promise<void>,
 ): Promise<void> => {
   await Promise.all(
-    hosts.map((host) => runMemberCommand(site, host, 'mark').then(() => write(host))),
+    hosts.map((host) => runMemberCommand(context, host, 'mark').then(() => write(host))),
   )
 
   const [first] = hosts
-  if (first) await runMemberCommand(site, first, 'reload')
+  if (first) await runMemberCommand(context, first, 'reload')
 
-  await Promise.all(hosts.map((host) => runMemberCommand(site, host, 'unmark')))
+  await Promise.all(hosts.map((host) => runMemberCommand(context, host, 'unmark')))
 }
 
 /**
@@ -67,12 +79,12 @@ export const reconfigure = async <H extends Host>(
  * In base64.
  */
 export const getOrCreateAuthKey = async (
-  site: VipContext,
+  context: VipContext,
   states: readonly MemberState[],
 ): Promise<string> => {
   const keyHolder = states.find(({ key }) => key !== undefined)
   return keyHolder
-    ? runMemberCommand(site, keyHolder.host, 'key')
+    ? runMemberCommand(context, keyHolder.host, 'key')
     : randomBytes(256).toString('base64')
 }
 
@@ -81,17 +93,17 @@ export const getOrCreateAuthKey = async (
  * `members`, with the list of the cluster file.
  */
 export const joinCorosync = async (
-  site: VipContext,
+  context: VipContext,
   balancer: Balancer,
   key: string,
   members?: readonly Member[],
 ): Promise<void> => {
-  await runMemberCommand(site, balancer, 'stop')
+  await runMemberCommand(context, balancer, 'stop')
   await balancer.configure()
-  if (members) await writeNodeList(site, balancer, members)
-  await runMemberCommand(site, balancer, 'start', {
+  if (members) await writeNodeList(context, balancer, members)
+  await runMemberCommand(context, balancer, 'start', {
     key,
-    cib: renderCib(site.cluster, site.timing),
+    cib: renderCib(context.cluster, context.timing),
   })
 }
 
@@ -112,7 +124,7 @@ const buildUnreachableTask = ({ name, address }: MemberIdentity): Task =>
   buildStuckTask(`${name} takes part, but quorate cannot log in to ${address}`)
 
 /** Returns a task that copies the auth key to a running member that has lost it. */
-const findKeyRepair = (site: VipContext, joined: readonly MemberState[]): Task | undefined => {
+const findKeyRepair = (context: VipContext, joined: readonly MemberState[]): Task | undefined => {
   const keyless = joined.find(({ key }) => key === undefined)
   const isKeyAvailable = joined.some(({ key }) => key !== undefined)
   if (!keyless || !isKeyAvailable) return undefined
@@ -120,8 +132,8 @@ const findKeyRepair = (site: VipContext, joined: readonly MemberState[]): Task |
   return {
     reason: `${keyless.host.name} has lost its key`,
     run: async () => {
-      await runMemberCommand(site, keyless.host, 'start', {
-        key: await getOrCreateAuthKey(site, joined),
+      await runMemberCommand(context, keyless.host, 'start', {
+        key: await getOrCreateAuthKey(context, joined),
       })
     },
   }
@@ -129,7 +141,7 @@ const findKeyRepair = (site: VipContext, joined: readonly MemberState[]): Task |
 
 /** Returns a task that removes a node from Pacemaker that Corosync no longer lists. */
 const findStaleNodeRemoval = (
-  site: VipContext,
+  context: VipContext,
   joined: readonly MemberState[],
   listed: readonly Member[],
 ): Task | undefined => {
@@ -144,7 +156,7 @@ const findStaleNodeRemoval = (
     return {
       reason: `Pacemaker remembers the node ${node}`,
       run: async () => {
-        await runMemberCommand(site, host, 'forget', { node })
+        await runMemberCommand(context, host, 'forget', { node })
       },
     }
   }
@@ -153,11 +165,11 @@ const findStaleNodeRemoval = (
 }
 
 /**
- * Finds the next change to the running members: repairs first, then a move towards the goal.
+ * Finds the next change to the running members: repairs first, then a step towards the goal.
  * `states` covers all reachable machines. Undefined if nothing is left to do, or if no member runs.
  */
 export const findNextMembershipTask = (
-  site: VipContext,
+  context: VipContext,
   states: readonly MemberState[],
   { desired, startable, retire }: MembershipGoal,
 ): Task | undefined => {
@@ -179,11 +191,11 @@ export const findNextMembershipTask = (
 
     return {
       reason,
-      run: () => reconfigure(site, hosts, (host) => writeNodeList(site, host, members)),
+      run: () => reconfigure(context, hosts, (host) => writeNodeList(context, host, members)),
     }
   }
 
-  const keyRepair = findKeyRepair(site, joined)
+  const keyRepair = findKeyRepair(context, joined)
   if (keyRepair) return keyRepair
 
   const outdated = joined.find(
@@ -196,20 +208,20 @@ export const findNextMembershipTask = (
     )
   }
 
-  const staleNodeRemoval = findStaleNodeRemoval(site, joined, listed)
+  const staleNodeRemoval = findStaleNodeRemoval(context, joined, listed)
   if (staleNodeRemoval) return staleNodeRemoval
 
   const addresses = startable.map(({ address }) => address)
-  const move = findNextMembershipMove(reference, desired, addresses)
-  if (!move) return undefined
-  if (move.kind === 'list') return buildListTask(move.reason, move.members)
-  if (move.kind === 'stuck') return buildStuckTask(move.reason)
+  const change = findNextMembershipMove(reference, desired, addresses)
+  if (!change) return undefined
+  if (change.kind === 'list') return buildListTask(change.reason, change.members)
+  if (change.kind === 'stuck') return buildStuckTask(change.reason)
 
-  if (move.kind === 'stop') {
-    const host = findHost(move.member)
-    if (!host) return buildUnreachableTask(move.member)
+  if (change.kind === 'stop') {
+    const host = findHost(change.member)
+    if (!host) return buildUnreachableTask(change.member)
 
-    return { reason: move.reason, run: () => retire(host) }
+    return { reason: change.reason, run: () => retire(host) }
   }
 
   // A balancer that runs with the right key and list is about to join. It is not restarted, because
@@ -226,19 +238,21 @@ export const findNextMembershipTask = (
 
   const starting = startable.filter(
     (balancer) =>
-      move.members.some(({ address }) => address === balancer.address) && !isJoining(balancer),
+      change.members.some(({ address }) => address === balancer.address) && !isJoining(balancer),
   )
 
   const run = async (): Promise<void> => {
-    const key = await getOrCreateAuthKey(site, joined)
-    await Promise.all(starting.map((balancer) => joinCorosync(site, balancer, key, listed)))
+    const key = await getOrCreateAuthKey(context, joined)
+    await Promise.all(starting.map((balancer) => joinCorosync(context, balancer, key, listed)))
   }
 
-  return { reason: move.reason, run }
+  return { reason: change.reason, run }
 }
 
 /** Longer than Corosync needs for a new membership. */
 const effectTimeoutMs = 60_000
+/** A task that comes up more often than this is not making progress. */
+const maxTaskRepeats = 20
 
 /**
  * Runs one task after another, each when the previous one has had its effect. Throws
@@ -259,7 +273,7 @@ export const runTasksUntilDone = async (
     }
 
     reasons.push(reason)
-    if (reasons.filter((candidate) => candidate === reason).length > 20) throwStuck()
+    if (reasons.filter((candidate) => candidate === reason).length > maxTaskRepeats) throwStuck()
     signal?.throwIfAborted()
     await task.run()
 

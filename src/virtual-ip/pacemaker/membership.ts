@@ -1,3 +1,6 @@
+// Decides how to add and remove Corosync members, one change ("move") at a time, without losing the
+// quorum. Does no I/O: members.ts carries the changes out.
+
 import { quorumSize } from '../../model/cluster.js'
 
 export interface MemberIdentity {
@@ -15,12 +18,16 @@ export interface Member extends MemberIdentity {
 
 /** What the running members agree on. */
 export interface Membership {
+  /** The `nodelist` of corosync.conf. */
   listed: readonly Member[]
   /** Addresses of the members that have joined. */
   present: readonly string[]
 }
 
-/** `list`: all present members get this list. `stuck`: the next move would cost the quorum. */
+/**
+ * One membership change. `list`: all joined members get this node list. `stuck`: any further change
+ * would lose the quorum.
+ */
 export type Move =
   | { kind: 'list'; members: Member[]; reason: string }
   | { kind: 'start'; members: Member[]; reason: string }
@@ -90,8 +97,8 @@ export const findNextMembershipMove = (
   const learner = listed.find(
     (member) => member.votes === 0 && isDesired(member) && isPresent(member),
   )
-  // Corosync can count the higher quorum a moment before the new vote. A single voter cannot avoid
-  // that.
+  // Corosync can raise the quorum a moment before it counts the new vote, so promote only if the
+  // existing votes reach the higher quorum. A single voter never can, and is exempt.
   if (learner && (presentVotes >= quorumSize(voters.length + 1) || voters.length === 1)) {
     const members = listed.map((member) => (member === learner ? { ...member, votes: 1 } : member))
     return { kind: 'list', members, reason: `${learner.name} has no vote yet` }

@@ -20,7 +20,11 @@ export const turnAgentPath = '/usr/lib/ocf/resource.d/quorate/turn'
 
 /** All ids that quorate has in the CIB start with this. */
 export const idPrefix = 'quorate-'
-/** The resource that runs on the holder. The addresses start after it, on the same machine. */
+/**
+ * The resource that gives a balancer its "turn" to hold the virtual IP. Instead of fencing the
+ * previous holder, it waits until that must have let go. The addresses start after it, on the same
+ * machine.
+ */
 export const turnId = `${idPrefix}turn`
 export const addressId = (address: string): string => `${idPrefix}ip-${address}`
 /** Transient attribute of a node: 1 while its haproxy responds, otherwise 0 or absent. */

@@ -1,3 +1,6 @@
+// Predicts the downtime of the virtual IP under Pacemaker, as a range (`span`) for each failure.
+// The "holder" is the load balancer that has the address. times.ts explains the timeouts.
+
 import {
   combineSequential,
   noOutage,

@@ -16,7 +16,8 @@ export const packages: Packages = {
     'pacemaker-resource-agents',
     'resource-agents-base|resource-agents',
   ],
-  // Most of their code is in libraries, and the binaries do not require the same version of these.
+  // Updated together, because most of the code is in libraries that an update of the binaries would
+  // not pull in.
   sources: ['corosync', 'kronosnet', 'libqb', 'pacemaker', 'resource-agents'],
   unusedUnits: ['logd.service'],
   findsInterface: true,

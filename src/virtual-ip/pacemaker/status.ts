@@ -1,3 +1,6 @@
+// Finds in Pacemaker's status XML why a load balancer cannot take the virtual IP: a manual setting
+// ("restriction") or a failure ("obstacle").
+
 import type { Cluster } from '../../model/cluster.js'
 import type { Restriction } from '../../model/observed.js'
 import { addressId, idPrefix } from './names.js'
@@ -73,7 +76,7 @@ export const listPacemakerRestrictions = (status: PacemakerStatus): Restriction[
     }
   }
 
-  // Both imply that no resource is managed.
+  // Maintenance mode marks resources as unmanaged too, so they are not reported separately then.
   const isAnyInMaintenance =
     options?.['maintenance-mode'] === 'true' || /<node [^>]* maintenance="true"/.test(xml)
   for (const { id, managed, target_role } of listResources(status)) {
@@ -139,6 +142,7 @@ export const findPacemakerObstacle = (status: PacemakerStatus): string | undefin
 
   const blocked = resources.find((resource) => resource.blocked === 'true')
   if (blocked) return `Pacemaker could not stop ${blocked.id}`
+  // The user's bans are reported as restrictions, so this one is from quorate's proxy constraint.
   if (listBans(status).length > 0) return 'haproxy does not respond to its health check'
 
   const history = getSection(xml, 'node_history')

@@ -1,3 +1,6 @@
+// The Corosync and Pacemaker timeouts of each timing profile. There is no fencing, so they ensure
+// that an isolated holder drops the virtual IP before another load balancer takes it.
+
 import type { Timing } from '../../model/timing.js'
 
 export interface PacemakerTimes {
@@ -50,9 +53,9 @@ const pollIntervalMs = 500
 const installMs = 300
 
 /**
- * Counted from the last token that the holder has received, it removes the address after `lookMs +
- * leaseMs` at the latest. The others cannot exclude it before `consensusMs`, and then wait for
- * `marginMs`. Both sums are equal, so there are never two holders.
+ * Counted from the last token that the holder has received, it removes the address after
+ * `pollIntervalMs + leaseMs` at the latest. The others cannot exclude it before `consensusMs`, and
+ * then wait for `marginMs`. Both sums are equal, so there are never two holders.
  */
 export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes => {
   const tokenMs = tokenTimeoutsMs[name]

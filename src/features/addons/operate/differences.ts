@@ -9,7 +9,7 @@ import { withComponentRemoval } from '../steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../steps/sets.js'
 
 /** Only removes the components that the file switches off. */
-const switchOff = withComponentRemoval({
+const componentRemoval = withComponentRemoval({
   observe: async () => ({ state: 'done' }),
   run: async () => {},
 })
@@ -20,7 +20,7 @@ const describeDifference = async (ctx: StepContext, work: StepWork): Promise<str
     return status.state === 'todo' ? [status.reason] : []
   } catch (error) {
     ctx.signal?.throwIfAborted()
-    // The command has succeeded, even if a manifest is missing on this computer.
+    // The command has already succeeded, so a missing local manifest must not fail it.
     return [`not compared: ${describeError(error)}`]
   }
 }
@@ -29,7 +29,13 @@ const describeDifference = async (ctx: StepContext, work: StepWork): Promise<str
 export const warnOfAddonDifferences = ({ target, options }: ChangeContext): Promise<void> =>
   withSession(target, options, async ({ ctx }) => {
     const plugin = target.cluster.network.plugin.kind === 'manifest' ? [applyNetworkPlugin] : []
-    const steps = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
+    const steps = [
+      componentRemoval,
+      ...plugin,
+      reconcileBuiltIn,
+      reconcileManifests,
+      reconcileCharts,
+    ]
     const differences = (
       await Promise.all(steps.map((work) => describeDifference(ctx, work)))
     ).flat()

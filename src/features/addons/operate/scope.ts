@@ -1,3 +1,6 @@
+// Decides which add-on phases a command runs in each round (one pass through the stages), and
+// whether a failed add-on fails the command.
+
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,17 +51,18 @@ const podsMayNeedAddons = (cluster: Cluster): boolean => {
 const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
 /**
- * Adds the add-on phases to a round, if there may be something to install or remove. A round with a
- * `goal` gets none, because the next round must not wait for an add-on.
+ * Adds the add-on phases to a round, if there may be something to install or remove. An
+ * intermediate round (one whose `goal` holds the final spec) gets none, because the next round must
+ * not wait for an add-on.
  */
 export const contributeAddons = async (
   session: Session,
   { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
 ): Promise<Contribution> => {
   const withoutRemovals = { 'cluster/objects': declareObjects }
-  // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then
-  // failed checks must not keep the change from being recorded, because `apply` refuses to leave
-  // the recorded machines all at once.
+  // A network plugin among the add-ons may be broken until `apply` gives it the new endpoint. So
+  // the final health checks (`claims/hold`) may fail, and the change is still recorded. Otherwise
+  // that `apply` would be refused for replacing all recorded machines at once.
   if (scope === 'none') {
     return {
       work: withoutRemovals,
@@ -68,7 +72,8 @@ export const contributeAddons = async (
 
   // Any command can complete the first build, which may need an add-on for the pod network.
   const includesAll = scope === 'all' || !(await readApplied(session.state))
-  // The replacement of a component comes with the add-ons, in the last round.
+  // An intermediate round keeps disabled components (such as kube-proxy), because their replacement
+  // only arrives with the add-ons in the last round.
   const workForAll = goal ? withoutRemovals : {}
   const phases = addonStage.phases.filter(({ id }) => includesAll || id === 'addons/built-in')
 
@@ -101,7 +106,8 @@ export const recordAddonOutcome = async (
 }
 
 /**
- * Throws the problems of add-ons if the command is about them. A repair or an upgrade only warns.
+ * Throws the problems of failed add-on steps if `isRequired`. Otherwise, as in a repair or an
+ * upgrade, only warns about them.
  */
 export const reportAddons = (
   { ctx }: Session,

@@ -1,3 +1,5 @@
+// The Kubernetes objects of MetalLB, which quorate installs for `spec.loadBalancer`.
+
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { grantRole, rbacRule, readVerbs, renderRole } from './addon.js'

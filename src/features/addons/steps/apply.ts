@@ -1,3 +1,5 @@
+// Applies add-on objects with server-side apply, in dependency order and with retries.
+
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
 import {
@@ -24,7 +26,7 @@ import { isReplaceable } from './kinds.js'
 export const getAddonTimeoutSeconds = ({ cluster }: StepContext): number =>
   cluster.addons?.timeoutSeconds ?? addonDefaults.timeoutSeconds
 
-/** Kinds that others depend on are applied first. The empty wave is for all unlisted kinds. */
+/** Objects are applied in waves, dependencies first. The empty wave is for all unlisted kinds. */
 const kindsByWave = [
   ['Namespace', 'CustomResourceDefinition'],
   [],
@@ -32,12 +34,16 @@ const kindsByWave = [
   ['APIService'],
 ]
 
+const defaultWave = 1
+const workloadWave = 2
+const lastWave = 3
+
 const getWave = (object: KubernetesObject): number => {
-  if (object.kind.endsWith('WebhookConfiguration')) return 3
-  if (isServiceAccountToken(object)) return 2
+  if (object.kind.endsWith('WebhookConfiguration')) return lastWave
+  if (isServiceAccountToken(object)) return workloadWave
 
   const index = kindsByWave.findIndex((kinds) => kinds.includes(object.kind))
-  return index === -1 ? 1 : index
+  return index === -1 ? defaultWave : index
 }
 
 /** The objects in groups that can be applied in parallel. */
@@ -71,7 +77,8 @@ const describeRejection = (
     return `HTTP ${error.status}; the response is not shown, because it can quote a value`
   }
 
-  // Truncating a long response can split a secret, whose parts would not be recognised.
+  // Truncation (marked by …) can split a secret so that redaction misses it. So the quoted text
+  // around the cut is dropped too.
   const text =
     secrets.length > 0
       ? withoutSecrets(error.text, secrets).replace(/["{].*….*["}]|[^"]*…[^"]*/s, '…')
@@ -135,6 +142,7 @@ export const applyWithRetries = async (
   const errors = new Map<KubernetesObject, unknown>()
   let pending = objects
 
+  /** Returns true to stop retrying, and undefined to try again. */
   const applyPending = async (): Promise<true | undefined> => {
     const client = await requireApi(ctx)
     for (const wave of groupIntoWaves(pending)) {

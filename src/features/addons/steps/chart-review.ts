@@ -1,3 +1,7 @@
+// Works out what reconciling a Helm release would change or lose, without changing it. The "record"
+// is quorate's list of the releases that it installed. An "edit" is a change by somebody else,
+// which is only replaced with --overwrite.
+
 import { isDeepStrictEqual } from 'node:util'
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import {
@@ -39,18 +43,21 @@ export interface ManagedRelease {
 interface ExistingObject {
   declared: KubernetesObject
   live: KubernetesObject
-  /** The object still belongs to another add-on. */
+  /** The object is moving to this chart, and still belongs to another add-on. */
   arrives: boolean
   edits: Edit[]
 }
 
 export interface ReleaseReview extends Effects {
-  /** Absent if there is nothing to do. */
+  /** Why the release has to change. Undefined if there is nothing to do. */
   reason?: string
+  /** The installed revisions, latest first. */
   revisions: Release[]
   input?: ChartInput
+  /** The rendered chart. Undefined if it was not or could not be rendered. */
   desired?: DesiredAddon
   existing?: ExistingObject[]
+  /** What happens to the objects that the chart no longer declares. */
   departure?: Departure
 }
 
@@ -149,7 +156,8 @@ const findExistingObjects = async (
           )
         : []
 
-      // The step of the previous owner can hand it over between the two requests.
+      // The previous owner's step can hand the object over between the two requests. The conflicts
+      // are then stale, so check it again.
       const hasMoved =
         edits.length > 0 &&
         getAddonOwner((await findLiveObject(client, object)) ?? live) !== currentOwner
@@ -256,10 +264,11 @@ export const reviewRelease = async (
     latest?.isServerSide !== false,
   )
 
-  // An edit in the plan stops the whole command. If the file has nothing new for the chart, that
-  // command may be a repair.
+  // A conflict in the plan stops the whole command. If the chart's input is unchanged, that command
+  // may be an unrelated repair, so the plan omits the conflicts.
   const conflicts = isPlan && wasTried ? [] : existing.flatMap((object) => object.edits)
-  const followsEdit = recorded !== undefined && isDeepStrictEqual(from, desired.objects)
+  const matchesInstalledRevision =
+    recorded !== undefined && isDeepStrictEqual(from, desired.objects)
   const showsLines = !hasSecrets(chart) && !isEdited && !recorded?.hasSecrets
   const changes = diffReleaseObjects(from, desired.objects, showsLines)
 
@@ -270,6 +279,6 @@ export const reviewRelease = async (
     desired,
     existing,
     differences,
-    edits: [...(followsEdit ? [] : baseReview.edits), ...conflicts],
+    edits: [...(matchesInstalledRevision ? [] : baseReview.edits), ...conflicts],
   }
 }

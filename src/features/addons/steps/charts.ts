@@ -1,3 +1,7 @@
+// The step that reconciles `spec.addons.charts` with helm. chart-review.ts decides what has to
+// change, and moves.ts hands over objects that move between add-ons. The "record" is a Secret that
+// lists the releases that quorate has installed.
+
 import { discardError, fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import {
@@ -66,10 +70,10 @@ const listManagedReleases = async (
 const recordRelease = async (
   ctx: StepContext,
   release: RecordedRelease,
-  { isGone = false } = {},
+  { isUninstalled = false } = {},
 ): Promise<void> => {
   const record = await queryApiServer(ctx, readReleases)
-  if (isGone) record.delete(formatObjectName(release))
+  if (isUninstalled) record.delete(formatObjectName(release))
   else record.set(formatObjectName(release), release)
 
   await applyWithRetry(
@@ -80,8 +84,9 @@ const recordRelease = async (
 }
 
 /**
- * helm refuses to change a release that a killed operation has left pending. This command holds the
- * cluster lock, so an operation that quorate started is no longer running.
+ * Marks a release that a killed command left pending as failed, because helm refuses to change a
+ * pending release. This is safe: this command holds the cluster lock, so no other quorate runs
+ * helm.
  */
 const markInterruptedAsFailed = async (
   client: KubernetesClient,
@@ -129,7 +134,8 @@ const upgrade = async (
 ): Promise<void> => {
   const startMs = performance.now()
 
-  // A hook that is still running can change the policy.
+  // A hook that is still running can change the policy. So with hooks, a rejection only counts once
+  // helm has updated the workload.
   const isApplied = ({ metadata: { uid, generation } }: KubernetesObject): boolean =>
     !desired?.hasHooks ||
     !existing.some(
@@ -212,12 +218,12 @@ const reconcileRelease = async (
   if (staying.length > 0) await protectFromDeletion(ctx, release, revisions, staying)
 
   if (!chart || !input) {
-    // The hooks would clean up after an application that keeps running.
+    // If objects stay, skip the hooks: they would clean up after an application that keeps running.
     const args = staying.some(({ kind }) => kind !== 'Namespace') ? ['--no-hooks'] : []
     if (revisions.length > 0) {
       await runHelm(ctx, { verb: 'uninstall', release: release.metadata, args })
     }
-    return recordRelease(ctx, release, { isGone: true })
+    return recordRelease(ctx, release, { isUninstalled: true })
   }
 
   const mayConflict =
@@ -250,8 +256,9 @@ const reconcileRelease = async (
 }
 
 /**
- * The manifests are applied in parallel with the charts, which may need their namespaces and CRDs.
- * Those are applied first. The manifests step reports any failure.
+ * Waits up to 30 s for the namespaces and CRDs of the user's manifests, which are applied in
+ * parallel and which a chart may need. A timeout is ignored, because the manifests step reports any
+ * failure.
  */
 const waitForNamespacesAndCrds = async (ctx: StepContext): Promise<void> => {
   const objects = await readManifests(ctx.cluster).catch(fallBackTo([]))
@@ -321,13 +328,13 @@ export const reconcileCharts: StepWork = {
   },
   run: async (ctx) => {
     await waitForNamespacesAndCrds(ctx)
-    // The step that removes disabled components reports failures.
+    // Take over the objects of disabled components. Errors are ignored here, because the step that
+    // removes those components reports them.
     await prepareRemovals(ctx, { deletes: false }).catch(fallBackTo(undefined))
 
     const errors: unknown[] = []
-    for (const managedRelease of await queryApiServer(ctx, (client) =>
-      listManagedReleases(ctx, client),
-    )) {
+    const managedReleases = await queryApiServer(ctx, (client) => listManagedReleases(ctx, client))
+    for (const managedRelease of managedReleases) {
       ctx.signal?.throwIfAborted()
       if (!managedRelease.chart && errors.length > 0) {
         ctx.emit({

@@ -1,3 +1,5 @@
+// Reads the desired objects of an add-on: the built-in ones, the user's manifests or a chart.
+
 import { readFile } from 'node:fs/promises'
 import { describeError } from '../../../base/describe-error.js'
 import { discardError } from '../../../base/trace.js'
@@ -16,7 +18,7 @@ import { type HelmCall, runHelm } from './helm.js'
 import type { AddonOwner } from './owners.js'
 import { parseReleaseObjects, readReleases, toRecordedRelease } from './releases.js'
 
-/** What the files declare for one owner. */
+/** What the files declare for one add-on. */
 export interface DesiredAddon {
   objects: KubernetesObject[]
   /** Strings that no message may contain. */
@@ -98,14 +100,15 @@ export const renderChart = async (
       hasHooks,
     }
   } catch (error) {
-    // The object may be moving to this release. The real run does not get this flag, so it only
-    // takes what was handed over.
+    // An existing object may be moving to this release from another add-on, so retry with
+    // --take-ownership. The real run does not get this flag, and only takes what was handed over.
     if (flags.length === 0 && matchesHelmError(error, /cannot be imported/)) {
       discardError(error)
       return renderChart(ctx, chart, input, ['--take-ownership'])
     }
 
-    // The chart's CRDs do not exist yet, or the charts step is changing the release right now.
+    // Fall back to `helm template` if the chart's CRDs do not exist yet, or the charts step is
+    // changing the release right now.
     if (!matchesHelmError(error, /no matches for kind|another operation|still in use/)) throw error
 
     discardError(error)

@@ -1,3 +1,6 @@
+// Removes CoreDNS, kube-proxy or MetalLB when the cluster file disables them. Objects that an
+// add-on now declares are handed over to it instead of deleted (see moves.ts).
+
 import { describeError } from '../../../base/describe-error.js'
 import { fieldManager, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
@@ -74,6 +77,7 @@ interface Component {
   namespace?: string
   /** What quorate has created in that namespace without declaring it. */
   generated?: KubernetesObject
+  /** What applications lose with the component. Each loss needs --accept-loss. */
   losses: (
     client: KubernetesClient,
     remainingObjects: readonly KubernetesObject[],
@@ -267,13 +271,13 @@ const removeComponent = async (
 }
 
 /**
- * Removes CoreDNS, kube-proxy and MetalLB if the file switches them off, before `declare` declares
- * the other objects.
+ * Wraps the step that applies the cluster objects, so that it first removes CoreDNS, kube-proxy and
+ * MetalLB if the cluster file disables them.
  */
-export const withComponentRemoval = (declare: StepWork): StepWork => ({
+export const withComponentRemoval = (applyObjects: StepWork): StepWork => ({
   observe: (ctx, machine) =>
     observeThroughApi(ctx, async (client) => {
-      const status = await declare.observe(ctx, machine)
+      const status = await applyObjects.observe(ctx, machine)
       if (status.state === 'blocked') return status
 
       const removals = await planRemovals(ctx, client)
@@ -297,6 +301,6 @@ export const withComponentRemoval = (declare: StepWork): StepWork => ({
     for (const removal of await prepareRemovals(ctx, { deletes: true })) {
       await removeComponent(ctx, removal)
     }
-    await declare.run(ctx, machine)
+    await applyObjects.run(ctx, machine)
   },
 })

@@ -15,6 +15,7 @@ import { getAddonTimeoutSeconds } from './apply.js'
 import { withoutSecrets } from './chart-input.js'
 
 export interface HelmCall {
+  /** The helm subcommand. */
   verb: 'upgrade' | 'template' | 'show' | 'uninstall'
   release: { name: string; namespace: string }
   args: readonly string[]

@@ -1,3 +1,6 @@
+// Tracks which add-on Jobs have completed, so that a Job that deleted itself does not run again.
+// The progress is kept in the add-on's record: the Secret with the last applied objects.
+
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '../../../base/sha256.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'

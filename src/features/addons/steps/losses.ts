@@ -1,3 +1,6 @@
+// Finds the data that deleting add-on objects would destroy, including through cascading deletion.
+// Each such loss stops the deletion, unless the user passes --accept-loss.
+
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { discardError } from '../../../base/trace.js'
 import {
@@ -27,7 +30,7 @@ type LostData = [loses: Loss['loses'], description: string]
 const getOwnerReferences = ({ metadata }: KubernetesObject): OwnerReference[] =>
   (metadata.ownerReferences ?? []) as OwnerReference[]
 
-/** Another step can delete a CRD in the meantime. */
+/** Ignores a 404, because another step can delete a CRD while its objects are listed. */
 const ignoreNotFound = (error: unknown): undefined => {
   if (!(error instanceof ApiError && error.status === 404)) throw error
   discardError(error)
@@ -48,7 +51,7 @@ const listAllObjects = async (
     KubernetesObject & { spec: { group?: string; service?: object } }
   >('/apis/apiregistration.k8s.io/v1/apiservices')
 
-  // An aggregated API may be down.
+  // Skip aggregated APIs, because they may be down.
   const nonAggregatedGroups = groups.filter(
     ({ name }) => !items.some(({ spec }) => spec.service && spec.group === name),
   )
@@ -79,13 +82,13 @@ const listAllObjects = async (
     }
   }
 
-  // The preferred version of a group need not have all of its kinds.
+  // List every version, because the preferred version of a group need not have all of its kinds.
   const apiVersions = nonAggregatedGroups.flatMap(({ versions }) =>
     versions.map(({ groupVersion }) => groupVersion),
   )
   await mapWithConcurrency(['v1', ...apiVersions], 4, (apiVersion) =>
     listGroup(apiVersion).catch((error: unknown) => {
-      // A conversion webhook can be down.
+      // A conversion webhook can be down. Note the failure, and list the other groups.
       if (!(error instanceof ApiError && error.status === 500)) throw error
       failures.push(`${apiVersion}: ${error.text}`)
     }),
@@ -116,6 +119,7 @@ const createDependentsFinder = (
 
   return (object) => {
     const dependents = new Set([object])
+    // The loop also visits the entries that it adds, which makes the search transitive.
     for (const { kind, metadata } of dependents) {
       const contents =
         kind === 'Namespace'

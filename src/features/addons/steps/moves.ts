@@ -1,3 +1,7 @@
+// Keeps an object from being deleted when it moves between add-ons, such as from a manifest into a
+// chart. Its "owner" is the add-on that it belongs to. The move is a "departure" for the old owner
+// and an "arrival" for the new one.
+
 import { discardError } from '../../../base/trace.js'
 import {
   ApiError,
@@ -113,7 +117,7 @@ export const takeOverObjects = async (
 
 /** What becomes of the live objects that their owner no longer declares. */
 export interface Departure {
-  /** No add-on needs these. */
+  /** To be deleted, because no add-on needs them. */
   leaving: KubernetesObject[]
   /** These are still needed, or already have another owner. */
   staying: KubernetesObject[]

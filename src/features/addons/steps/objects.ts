@@ -1,3 +1,7 @@
+// The step that applies and prunes the built-in add-ons or the user's manifests. Each of the two
+// sets has a "record": a Secret with the last applied objects, which shows what to prune. Objects
+// that move to another add-on are handed over instead (see moves.ts).
+
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
@@ -65,7 +69,9 @@ export interface AddonObjectSet {
 }
 
 interface SetReview extends Departure {
+  /** Each desired object, compared with the live one. */
   reviews: ObjectReview[]
+  /** What quorate last applied, by object key. */
   record: Map<string, KubernetesObject>
   /** Recorded objects that are no longer desired. */
   previous: KubernetesObject[]
@@ -74,7 +80,7 @@ interface SetReview extends Departure {
   /** Desired objects that still belong to another add-on. */
   arriving: KubernetesObject[]
   runs: JobRuns
-  /** Jobs that are complete. They are only recorded. */
+  /** Completed Jobs. They stay in the record, but are not applied again. */
   complete: KubernetesObject[]
   losses: Loss[]
 }
@@ -189,7 +195,8 @@ const observeObjects = async (
 }
 
 /**
- * Charts are uninstalled in parallel, and helm fails if the namespace of its release disappears.
+ * Waits until no release is left in the namespaces to be deleted. Charts are uninstalled in
+ * parallel, and helm fails if the namespace of its release disappears.
  */
 const waitForUninstalled = async (
   ctx: StepContext,

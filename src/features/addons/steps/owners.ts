@@ -1,3 +1,6 @@
+// Reads and changes which add-on an object belongs to. This ownership is stored in labels,
+// annotations and field managers, and is unrelated to Kubernetes ownerReferences.
+
 import {
   fieldManager,
   type KubernetesClient,
@@ -24,7 +27,7 @@ const releaseNamespaceAnnotation = 'meta.helm.sh/release-namespace'
 
 export const isRelease = (owner: AddonOwner): boolean => owner.startsWith('Release ')
 
-/** The objects of quorate's own components have no owner. */
+/** An owner's server-side apply field manager. quorate's own components have no owner. */
 export const getFieldManager = (owner: AddonOwner | undefined): string =>
   owner && isRelease(owner) ? 'helm' : fieldManager
 

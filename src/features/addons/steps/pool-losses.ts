@@ -1,3 +1,6 @@
+// Finds the LoadBalancer Services that would lose their address if the MetalLB pool shrinks or
+// MetalLB is removed. Each such loss needs --accept-loss.
+
 import { isInRange, parseAddress, parsePool } from '../../../base/ipv4.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'

@@ -1,3 +1,6 @@
+// Waits for add-on objects to become ready, and gives up early if a Job fails or an admission
+// policy rejects the pods.
+
 import { dirname } from 'node:path/posix'
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
@@ -76,7 +79,7 @@ const findPolicyRejection = async (
     { deadlineMs: 15_000 },
   )
 
-  // Quota is freed when the old pods terminate.
+  // A quota rejection does not count, because quota is freed when the old pods terminate.
   return rejection && isPolicyRejection(rejection) && !rejection.text.includes('exceeded quota')
     ? rejection.text
     : undefined

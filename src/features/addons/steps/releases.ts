@@ -1,3 +1,6 @@
+// quorate's record of the Helm releases that it installed (a Secret beside Helm's own), and helpers
+// for the objects in their revisions.
+
 import { isDeepStrictEqual } from 'node:util'
 import { describeError } from '../../../base/describe-error.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
@@ -24,9 +27,12 @@ export const releasesRecord = addonRecord('charts')
  */
 export interface RecordedRelease extends KubernetesObject {
   metadata: { name: string; namespace: string }
+  /** The Helm revision that quorate last deployed. */
   revision?: number
+  /** The `ChartInput.digest` of that revision. */
   digest?: string
   attempt?: { revision: number; digest: string }
+  /** The release's objects may contain secrets, so a plan shows no diff of them. */
   hasSecrets?: boolean
 }
 

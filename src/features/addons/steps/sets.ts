@@ -45,7 +45,9 @@ const builtIn: AddonObjectSet = {
   },
 }
 
+/** Applies the enabled built-in add-ons, and prunes the disabled ones. */
 export const reconcileBuiltIn = createObjectSetWork(builtIn)
+/** Applies the enabled built-in add-ons, and deletes nothing. */
 export const updateBuiltIn = createObjectSetWork({ ...builtIn, skipsPruning: true })
 
 /** Applies the user's manifests, and prunes the objects that were removed from them. */

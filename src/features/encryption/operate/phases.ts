@@ -1,3 +1,6 @@
+// Turns a change of the Secret encryption keys into rounds (passes through the apply stages), one
+// for each phase in ../pki.ts. A "form" is how a Secret is stored: a key name, or `identity`.
+
 import { existsSync } from 'node:fs'
 import { type Cluster, controlPlanes } from '../../../model/cluster.js'
 import type { Target } from '../../../operate/access/cluster-target.js'
@@ -22,8 +25,8 @@ import { rewriteSecrets } from '../steps/rewrite-secrets.js'
 type ClusterAndState = Pick<Target, 'cluster' | 'state'>
 
 /**
- * The key state of the first phase towards the cluster file. Returns `from` if there is no change
- * to begin.
+ * Returns the key state that starts enabling or disabling encryption, as the cluster file requires.
+ * Returns `from` if there is no change to start.
  */
 const beginKeyChange = (
   from: EncryptionState,
@@ -94,7 +97,7 @@ const describeAim = (from: EncryptionState, to: EncryptionState): string => {
 /**
  * Begins the key change that the cluster file requires in the rounds that apply the file, and adds
  * a round for each further phase (see features/encryption/pki.ts). Those rounds need all API
- * servers. If one is absent, they are left to the next change.
+ * servers. If one is unreachable, they are left to the next change.
  */
 export const withEncryptionRounds = async (
   fileRounds: readonly Round[],
@@ -120,15 +123,18 @@ export const withEncryptionRounds = async (
   )
 
   const { cluster, absent = [], addons, measure } = fileRounds.at(-1) as Round
-  const getsKeys = controlPlanes(cluster)
-  if (getsKeys.some(({ name }) => absent.includes(name))) return rounds
+  const keyRecipients = controlPlanes(cluster)
+  if (keyRecipients.some(({ name }) => absent.includes(name))) return rounds
 
   while (!isSettled(keys)) {
     const next = keys.next === undefined ? withoutOldKeys(keys) : withWriteForm(keys, keys.next)
     const preparations = keys.next === undefined ? [prepareRewrite] : []
     const aim = describeAim(keys, next)
     rounds.push(
-      advanceKeys({ cluster, absent, addons, measure, aim, preparations, getsKeys }, next),
+      advanceKeys(
+        { cluster, absent, addons, measure, aim, preparations, getsKeys: keyRecipients },
+        next,
+      ),
     )
   }
 

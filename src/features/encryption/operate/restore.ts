@@ -1,3 +1,5 @@
+// Makes sure that the API servers can decrypt the Secrets of a restored backup.
+
 import { existsSync } from 'node:fs'
 import type { UnpackedBackup } from '../../../backup/unpack.js'
 import { type Problem, problem } from '../../../model/problem.js'
@@ -71,6 +73,7 @@ export const importBackupEncryptionKeys = async (
       ? backupState
       : startWithKey(generateEncryptionKey())
 
+  // A cluster that has been in service without keys stores its Secrets unencrypted.
   const current =
     localState ?? newerStates[0] ?? (existsSync(state.served) ? unencrypted : createInitialState())
   await saveEncryption(pki, [...newerStates, backupState].reduce(withBackupKeys, current))

@@ -1,3 +1,6 @@
+// Compares the local Secret encryption keys with those on the control plane machines, and refuses a
+// change that would make Secrets unreadable.
+
 import { join } from 'node:path'
 import { controlPlanes } from '../../../model/cluster.js'
 import { type Problem, problem } from '../../../model/problem.js'
@@ -28,10 +31,10 @@ export interface MachineKeys {
 /** Reads the encryption state from this cluster's reachable control plane machines. */
 export const readMachineKeys = ({
   target: { cluster, fleet },
-  baseline: { owners },
+  baseline: { owners: hostIdentities },
 }: ChangeContext): Promise<MachineKeys[]> => {
   const members = controlPlanes(cluster).filter(
-    ({ name }) => owners.get(name)?.caDigest !== undefined,
+    ({ name }) => hostIdentities.get(name)?.caDigest !== undefined,
   )
 
   return Promise.all(
@@ -71,9 +74,9 @@ const isAhead = (
 /** Reasons why applying the file would leave Secrets that no API server can read. */
 export const validateEncryption = async (context: ChangeContext): Promise<Problem[]> => {
   const { cluster, state } = context.target
-  const { files } = context.baseline
+  const { files: recordedSpecs } = context.baseline
   const localState = await readEncryption(state.pki)
-  if (!localState && ![cluster, ...files].some(encryptsSecrets)) return []
+  if (!localState && ![cluster, ...recordedSpecs].some(encryptsSecrets)) return []
 
   const hasKeys = (localState?.keys.length ?? 0) > 0
   const machines = await readMachineKeys(context)
@@ -92,7 +95,7 @@ export const validateEncryption = async (context: ChangeContext): Promise<Proble
     ]
   }
 
-  if (!localState && files.some(encryptsSecrets)) {
+  if (!localState && recordedSpecs.some(encryptsSecrets)) {
     return [problem('encryption-keys-missing', { path })]
   }
   if (hasUserEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
@@ -108,7 +111,7 @@ export const validateEncryption = async (context: ChangeContext): Promise<Proble
   }
 
   // Stopped control plane machines cannot be queried, so the recorded files decide.
-  return machines.length === 0 && files.some(hasUserEncryption)
+  return machines.length === 0 && recordedSpecs.some(hasUserEncryption)
     ? [problem('own-encryption-in-use', { where: 'the last applied file' })]
     : []
 }

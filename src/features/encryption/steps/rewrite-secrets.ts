@@ -9,9 +9,10 @@ import { problemError } from '../../../model/problem.js'
 const concurrency = 4
 
 /**
- * Stores every Secret in the form that the API servers write now. An empty patch changes no field,
- * and the server writes only if the stored form differs, so this can be repeated. Returns their
- * number. Throws secret-not-rewritten, for example if a webhook rejects one.
+ * Rewrites every Secret with the API servers' current encryption provider, and returns the number
+ * of Secrets. An empty patch changes no field, and the server writes only if the stored encryption
+ * differs, so this can be repeated. Throws secret-not-rewritten, for example if a webhook rejects
+ * one.
  */
 export const rewriteSecrets = async (
   access: ApiAccess,
@@ -29,12 +30,12 @@ export const rewriteSecrets = async (
       await queryApiServer(access, (client) => client.patch(path, {}, { deadlineMs: 30_000 }))
     } catch (cause) {
       access.signal?.throwIfAborted()
-      // A webhook can respond with 404 too.
-      const isGone =
+      // A webhook can respond with 404 too, so confirm that the Secret no longer exists.
+      const wasDeleted =
         cause instanceof ApiError &&
         cause.status === 404 &&
         !(await queryApiServer(access, (client) => client.find(path)))
-      if (!isGone) {
+      if (!wasDeleted) {
         throw problemError(
           'secret-not-rewritten',
           { secret: `${namespace}/${name}`, reason: describeError(cause) },

@@ -1,3 +1,6 @@
+// Refuses a change to the user's own EncryptionConfiguration if an API server could not read stored
+// objects during or after the rolling restart. A "cipher" is a provider with one key.
+
 import { fallBackTo } from '../../../base/trace.js'
 import { encryptionFlag } from '../../../config/flag-files.js'
 import { readMemberListWithin } from '../../../etcd/members.js'

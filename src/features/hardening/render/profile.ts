@@ -1,3 +1,5 @@
+// The control plane flags, files and kubelet settings of the hardened security profile.
+
 import type { Cluster } from '../../../model/cluster.js'
 import { renderAdmissionConfig } from '../../../render/admission.js'
 import { type ControlPlanePart, type PartFile, partPath } from '../../../render/part.js'
@@ -19,8 +21,8 @@ const cipherSuites = ['ECDSA', 'RSA'].flatMap((key) =>
 )
 
 /**
- * The field `anonymous` of an AuthenticationConfiguration. Load balancers and the kubelet's probes
- * have no credentials.
+ * The `anonymous` field of an AuthenticationConfiguration. It allows only the health endpoints,
+ * because load balancers and the kubelet's probes have no credentials.
  */
 export const anonymousAccess = (cluster: Cluster): object | undefined =>
   isHardened(cluster) && findUserAuthenticationFlag(cluster) === undefined

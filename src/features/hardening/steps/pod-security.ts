@@ -1,3 +1,7 @@
+// The hardened profile makes `baseline` the default Pod Security level. These steps label the
+// namespaces of existing workloads that violate it as privileged, so that they keep running, and
+// remove the labels when the profile is switched off.
+
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'

@@ -18,6 +18,7 @@ const privatePatterns = [
   kubeletConfigPath,
 ]
 
+/** Lists the files that have a wrong mode or are obsolete. With `repairs`, fixes them. */
 const inspectFiles = async (
   { cluster, fleet }: StepContext,
   machine: string,
@@ -25,6 +26,7 @@ const inspectFiles = async (
 ): Promise<string[]> => {
   const parameters = {
     private: isHardened(cluster) ? privatePatterns.join(' ') : '',
+    // The leftover file to remove.
     left: encryptsSecrets(cluster) ? '' : sharedKeysPath,
     repairs: repairs ? 'yes' : '',
   }

@@ -34,7 +34,9 @@ const collections = {
   CronJob: '/apis/batch/v1/cronjobs',
 }
 
-/** The kubelet starts a static pod without the API server. */
+/**
+ * Mirror pods are skipped, because admission cannot keep the kubelet from starting a static pod.
+ */
 const isMirrorPod = ({ metadata }: Workload): boolean =>
   metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
@@ -72,7 +74,7 @@ export const findRejectedWorkloads = async (
     depth = 0,
   ): string => {
     const owner = metadata.ownerReferences?.find(({ controller }) => controller)
-    // Owners can form a cycle.
+    // Owner references can form a cycle, so limit the depth.
     const parent = owner && depth < 5 ? byUid.get(owner.uid) : undefined
     return parent
       ? getTopControllerName(parent, depth + 1)

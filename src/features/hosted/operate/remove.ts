@@ -1,3 +1,6 @@
+// Cleans up the host cluster after a `guest` is deleted: a cluster whose control plane ran there as
+// pods.
+
 import { describeError } from '../../../base/describe-error.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
@@ -17,7 +20,7 @@ const requestTimeoutMs = 5000
  * The machines of the hosted cluster no longer exist, so its components need no time for in-flight
  * requests.
  */
-const graceMs = 1000
+const podGraceMs = 1000
 /**
  * The kubelet of a failed node cannot confirm that its pods have terminated, so they are
  * force-deleted after this time.
@@ -65,7 +68,7 @@ const removeNamespace = async (client: KubernetesClient, guest: string): Promise
 
   await waitUntilGone(async () => {
     const { items } = await client.list(`${path}/pods`, requestOptions)
-    const grace = performance.now() - startedMs > forceAfterMs ? 0 : graceMs
+    const grace = performance.now() - startedMs > forceAfterMs ? 0 : podGraceMs
     await Promise.all(
       items.map((pod) =>
         client.delete(`${path}/pods/${pod.metadata.name}`, { ...requestOptions, graceMs: grace }),

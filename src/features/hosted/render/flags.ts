@@ -1,3 +1,5 @@
+// The flags of the control plane components when they run as pods in a host cluster.
+
 import { toDurationString } from '../../../base/duration.js'
 import { apiServerCount, type Cluster, etcdMachines } from '../../../model/cluster.js'
 import type { Timing } from '../../../model/timing.js'
@@ -75,8 +77,8 @@ const leaderElectionFlags = (timing: Timing): Flags => ({
 
 const controllerManagerFlags = (cluster: Cluster, timing: Timing): Flags => ({
   ...leaderElectionFlags(timing),
-  // As on machines (kubeadm.ts): with the default, a new leader needs seconds for the tokens of its
-  // controllers.
+  // Raised as in render/kubeadm.ts: with the default rate limit, a new leader needs seconds to get
+  // the tokens of its controllers.
   'kube-api-qps': 200,
   'kube-api-burst': 400,
   'allocate-node-cidrs': cluster.network.plugin.kind !== 'routed',

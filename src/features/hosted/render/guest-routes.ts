@@ -1,3 +1,6 @@
+// Routes from the nodes of a host cluster to the pods of a "guest": a cluster whose control plane
+// runs there as pods. (The guest/ directory of on-machine scripts is unrelated.)
+
 import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
 import { getNodePodCidr } from '../../../config/pod-cidr.js'
 import { guestScript } from '../../../machine/guest-script.js'

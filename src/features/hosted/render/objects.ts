@@ -1,3 +1,5 @@
+// The Kubernetes objects that run a control plane as pods in another cluster, the host cluster.
+
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { type Cluster, type HostedControlPlane, hostedReplicas } from '../../../model/cluster.js'
 import type { Timing } from '../../../model/timing.js'
@@ -46,8 +48,9 @@ const getSecurePort = (component: HostedComponent, cluster: Cluster): number =>
 
 const renderProbes = (component: HostedComponent): object => {
   const httpProbe = (path: string) => ({ httpGet: { path, port: 'https', scheme: 'HTTPS' } })
-  const [livenessPath, readinessPath] =
-    component === 'kube-apiserver' ? ['/livez', '/readyz'] : ['/healthz', '/healthz']
+  const isApiServer = component === 'kube-apiserver'
+  const livenessPath = isApiServer ? '/livez' : '/healthz'
+  const readinessPath = isApiServer ? '/readyz' : '/healthz'
 
   return {
     // Allows a slow first start on a busy machine, with frequent probes so that a fast start is
@@ -143,7 +146,10 @@ const renderDeployment = (
   files: HostedFiles,
 ): KubernetesObject => {
   const isApiServer = component === 'kube-apiserver'
-  const { environment, writes } = mergeComponentParts(cluster, componentByBinary[component])
+  const { environment, writes: writableDirs } = mergeComponentParts(
+    cluster,
+    componentByBinary[component],
+  )
   return {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
@@ -201,13 +207,13 @@ const renderDeployment = (
               },
               volumeMounts: [
                 { name: 'files', mountPath: hostedFilesDir, readOnly: true },
-                ...writes.map((mountPath, i) => ({ name: `writes-${i}`, mountPath })),
+                ...writableDirs.map((mountPath, i) => ({ name: `writes-${i}`, mountPath })),
               ],
             },
           ],
           volumes: [
             { name: 'files', secret: { secretName: component, defaultMode: 0o440 } },
-            ...writes.map((_, i) => ({ name: `writes-${i}`, emptyDir: {} })),
+            ...writableDirs.map((_, i) => ({ name: `writes-${i}`, emptyDir: {} })),
           ],
         },
       },

@@ -1,3 +1,6 @@
+// The steps that install a control plane as pods in a host cluster: check access to that cluster,
+// add routes to the hosted ("guest") cluster's pods, and apply the objects.
+
 import { sha256 } from '../../../base/sha256.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'

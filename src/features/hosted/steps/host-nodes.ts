@@ -19,13 +19,13 @@ export const listReadyHostNodes = async (client: KubernetesClient): Promise<Set<
   return new Set(items.map(toNodeFacts).flatMap((node) => (node.ready ? [node.name] : [])))
 }
 
-/** Kubernetes reports a failed node as NotReady after 40 s by default. */
+/** Retries for longer than the 40 s after which Kubernetes reports a failed node as NotReady. */
 const retryOptions = { everyMs: 1000, withinMs: 60_000, isTransient: isUnreachableError }
 
 /**
- * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted
- * cluster may need this change to survive the failure: the node does not respond and is not Ready.
- * Throws the error of a node that may still run pods, or if no node is left.
+ * Runs `change` on these host cluster nodes, in parallel. Skips a node that is both unreachable and
+ * NotReady, because the hosted cluster may need this change to survive that failure. Throws if a
+ * node that may still run pods fails, or if all nodes are skipped.
  */
 export const onHostNodes = async (
   ctx: StepContext,

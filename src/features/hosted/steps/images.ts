@@ -33,7 +33,8 @@ const findNodesMissingImages = async (ctx: StepContext): Promise<string[] | unde
         .machine(name)
         .sh(listCommand, { timeoutMs: 30_000, allowFailure: true })
         .catch((error: unknown) => {
-          // A node that has just failed is still Ready.
+          // A node that has just failed is still Ready. Treat its images as missing; `onHostNodes`
+          // skips it later.
           if (isUnreachableError(error)) {
             discardError(error)
             return { stdout: '' }

@@ -1,3 +1,5 @@
+// Upgrades or downgrades a control plane that runs as Deployments in a host cluster.
+
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
@@ -15,7 +17,7 @@ import { buildHostedObjectSet } from './declare.js'
 import { listReadyHostNodes, requireHostAccess } from './host-nodes.js'
 
 /** One pod needs up to a minute to finish its requests, and up to four to start. */
-const timeoutMs = 360_000
+const podTimeoutMs = 360_000
 /** The API servers of the host cluster may restart meanwhile. */
 const hostTimeoutMs = 60_000
 const everyMs = 1000
@@ -152,6 +154,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
     maxUnavailable = desired
   }
 
+  // Each iteration waits for one more updated pod, so the timeout applies per pod.
   while (updatedCount < schedulableCount) {
     let notReadyPod: HostedPod | undefined
 
@@ -172,7 +175,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
     }
 
     updatedCount = await until(
-      { everyMs, withinMs: timeoutMs, signal: ctx.signal },
+      { everyMs, withinMs: podTimeoutMs, signal: ctx.signal },
       pollProgress,
       () => {
         const reason = notReadyPod
@@ -184,7 +187,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
           version,
           host,
           reason,
-          seconds: timeoutMs / 1000,
+          seconds: podTimeoutMs / 1000,
         })
       },
     )
@@ -200,7 +203,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
   }
 }
 
-const [apiServer, ...clients] = hostedComponents
+const [apiServer, ...otherComponents] = hostedComponents
 
 /**
  * Changes only the version and the flags of a control plane in service. The API servers must not be
@@ -232,7 +235,9 @@ export const changeHostedVersion: StepWork = {
     const hasPods = (component: HostedComponent): boolean =>
       pods.some((pod) => pod.component === component)
 
-    const order: HostedComponent[][] = isDowngrade ? [clients, [apiServer]] : [[apiServer], clients]
+    const order: HostedComponent[][] = isDowngrade
+      ? [otherComponents, [apiServer]]
+      : [[apiServer], otherComponents]
     for (const components of order) {
       await Promise.all(components.filter(hasPods).map((component) => replacePods(ctx, component)))
     }

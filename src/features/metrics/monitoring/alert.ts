@@ -12,7 +12,7 @@ export interface Alert {
    * PromQL. The result has the label `cluster`, and other labels only if they distinguish causes.
    */
   when: string
-  /** Conditions that have their own alert and cause this one too: `on (LABELS) EXPRESSION`. */
+  /** Suppresses this alert during a root cause with its own alert: `on (LABELS) EXPRESSION`. */
   unless?: readonly string[]
   for: string
   summary: string

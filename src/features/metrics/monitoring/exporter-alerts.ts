@@ -16,7 +16,7 @@ const unhealthy =
 
 const outage = [`on (cluster) ${selectActiveAlerts(outageAlerts)}`, `on (cluster) ${endpointDown}`]
 
-/** Many checks fail while a machine is down, and during a change or drill. */
+/** Suppresses alerts while a machine is down or a change or drill runs, when many checks fail. */
 const anythingDown = [
   ...outage,
   `on (cluster) ${selectActiveAlerts(instanceAlerts)}`,
@@ -27,7 +27,8 @@ const anythingDown = [
 const selectFailingChecks = (matcher: string): string =>
   `quorate_check_status{status="fail", ${matcher}} == 1`
 /**
- * Versions differ throughout an upgrade. QuorateDrift reports one that was not completed.
+ * Excluded from QuorateChecksFail, because versions differ throughout an upgrade. QuorateDrift
+ * reports an unfinished upgrade.
  */
 const versionChecks = '.*/versions'
 const checksWithOwnAlert = 'backup/recent|certificates/valid|certificates/authorities|etcd/space'

@@ -1,3 +1,5 @@
+// Builds the Grafana dashboard. `rows` defines the panels; the rest converts them to Grafana JSON.
+
 import { haproxyBackend } from '../../../render/haproxy.js'
 import { machineMetrics as gauge, jobName, type ScrapeJob } from '../model.js'
 import { recordedSeries } from './recording.js'
@@ -183,6 +185,7 @@ const panels = rows.flatMap((row, rowIndex) =>
     fieldConfig: { defaults: renderFieldDefaults(panel), overrides: [] },
     options: options[panel.type],
     targets: Object.entries(panel.queries).map(([legendFormat, expr], queryIndex) => ({
+      // A, B, C, ...
       refId: String.fromCharCode(65 + queryIndex),
       expr,
       legendFormat,

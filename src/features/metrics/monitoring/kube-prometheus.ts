@@ -25,12 +25,12 @@ const apiServerAuth = {
 }
 
 /**
- * The operator finds targets by Endpoints or by EndpointSlices, and only the labels of one of them
- * exist. Endpoints have no zone.
+ * Adds the labels `cluster`, `machine` and `zone`. The operator discovers targets through either
+ * Endpoints or EndpointSlices, so both sources are read. Endpoints have no zone.
  */
 const relabelings = (cluster: Cluster): object[] => [
   { targetLabel: 'cluster', replacement: cluster.name },
-  // For a machine with a dot in its name, which cannot be the hostname of an endpoint.
+  // Falls back to the address: a machine name with a dot cannot be the hostname of an endpoint.
   { sourceLabels: ['__address__'], regex: '(.+):[0-9]+', targetLabel: 'machine' },
   {
     sourceLabels: [

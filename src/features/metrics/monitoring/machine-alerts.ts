@@ -1,13 +1,19 @@
+// Prometheus alerts on outages and lost redundancy, from the metrics that the machines publish.
+// They use the series of recording.ts. `unless` suppresses an alert whose cause has its own.
+
 import { machineMetrics as gauge } from '../model.js'
 import { type Alert, cluster, machine } from './alert.js'
 import { perMachine, recordedSeries, survivedSeries, up, workingSeries } from './recording.js'
 
 /**
- * Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are
- * per machine, so the reboots of successive machines do not add up.
+ * The `for` duration of alerts on lost redundancy. Longer than quorate waits for a reboot and the
+ * node after it (src/steps/reboot.ts). Alerts are per machine, so the reboots of successive
+ * machines do not add up.
  */
 export const lostInstanceFor = '20m'
-/** Longer than a failover, and than the restart of the only instance of a layer. */
+/**
+ * The `for` duration of outage alerts. Longer than a failover or the restart of a sole instance.
+ */
 export const outageFor = '3m'
 
 const applyCommand = 'quorate apply FILE (in a lab: quorate up FILE)'
@@ -18,7 +24,7 @@ const clusterUnreachable = `max by (cluster) (${recordedSeries.answers}) == 0`
  */
 const machineDown = `${recordedSeries.answers} == 0 and on (cluster, machine) ${up('machine')}`
 const proxyDown = `${perMachine(up('haproxy'))} == 0`
-const holders = `sum by (cluster) (${gauge.balancerHolds})`
+const virtualIpHolderCount = `sum by (cluster) (${gauge.balancerHolds})`
 
 const causedBy = {
   clusterUnreachable: `on (cluster) ${clusterUnreachable}`,
@@ -63,7 +69,7 @@ export const outageAlerts: readonly Alert[] = [
   {
     name: 'QuorateVirtualIpUnassigned',
     severity: 'critical',
-    when: `(${holders} or max by (cluster) (${gauge.balancersNeeded}) * 0) == 0`,
+    when: `(${virtualIpHolderCount} or max by (cluster) (${gauge.balancersNeeded}) * 0) == 0`,
     // A machine without metrics may be the holder. If it were dead, the balancers that are ready
     // would have taken the address.
     unless: [
@@ -78,7 +84,7 @@ export const outageAlerts: readonly Alert[] = [
   {
     name: 'QuorateVirtualIpDuplicated',
     severity: 'critical',
-    when: `${holders} > 1`,
+    when: `${virtualIpHolderCount} > 1`,
     for: outageFor,
     summary: `{{ $value }} balancers of ${cluster} have the virtual IP.`,
     command: `quorate check ${cluster}`,
@@ -138,7 +144,7 @@ export const instanceAlerts: readonly Alert[] = [
     ...lostInstance,
     name: 'QuorateBalancerCannotTakeOver',
     when: `${perMachine(workingSeries('balancer'))} == 0`,
-    unless: [`on (cluster, machine) ${proxyDown}`, `on (cluster) ${holders} == 0`],
+    unless: [`on (cluster, machine) ${proxyDown}`, `on (cluster) ${virtualIpHolderCount} == 0`],
     summary: `The balancer ${machine} of ${cluster} cannot take over the virtual IP.`,
     command: `quorate check ${cluster}`,
     problem: 'balancer-cannot-take-over',

@@ -5,6 +5,7 @@ import { etcdSeries } from './recording.js'
 const backupFailed = `max by (cluster) (${gauge.backupFailed}) == 1`
 const caFilePattern = '".*[/-]ca[.]crt"'
 
+/** Days until the first expiry among the CAs (`=~`), or among the other certificates (`!~`). */
 const daysLeft = (match: '=~' | '!~'): string =>
   `(min by (cluster) (${gauge.certificateExpiry}{name${match}${caFilePattern}}) - time()) / 86400`
 
@@ -46,7 +47,7 @@ export const maintenanceAlerts: readonly Alert[] = [
     ...delayedWarning,
     name: 'QuorateCertificateExpiring',
     when: `${daysLeft('!~')} < 15`,
-    // No certificate outlives its CA.
+    // No certificate outlives its CA, so an expiring CA fires only its own alert.
     unless: [`on (cluster) ${daysLeft('=~')} < 15`],
     summary: `A certificate of ${cluster} expires in ${days}.`,
     command: `quorate certs renew ${cluster}`,

@@ -1,3 +1,6 @@
+// Prometheus recording rules that measure redundancy, for the alerts and the dashboard. A "layer"
+// is a replicated tier: etcd, the API servers or the load balancers.
+
 import { haproxyChecks } from '../../../render/haproxy.js'
 import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model.js'
 

@@ -33,13 +33,13 @@ const token: KubernetesObject = {
   type: 'kubernetes.io/service-account-token',
 }
 
-/** Kubernetes accepts only one DNS label here. */
+/** An endpoint's hostname must be a single DNS label, so a name with a dot is omitted. */
 const hostnameField = ({ machine }: ScrapeTarget): object =>
   machine.includes('.') ? {} : { hostname: machine }
 
 /**
- * Prometheus reads Endpoints or EndpointSlices. A dead machine stays in both, so that its scrape
- * fails.
+ * A headless Service with both Endpoints and an EndpointSlice, because Prometheus may read either.
+ * A dead machine stays listed, so that its scrape fails.
  */
 const renderJobService = (job: ScrapeJob, targets: readonly ScrapeTarget[]): KubernetesObject[] => {
   if (targets.length === 0) return []

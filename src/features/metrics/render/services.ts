@@ -1,3 +1,6 @@
+// The two systemd services of `spec.metrics` on a machine. One collects gauges into a file; the
+// other serves that file and haproxy's metrics to Prometheus.
+
 import { sha256 } from '../../../base/sha256.js'
 import { readSecret } from '../../../config/secret.js'
 import { balancers, type Cluster, type MachineSpec } from '../../../model/cluster.js'
@@ -33,7 +36,7 @@ export const metricsPaths = [
 ]
 
 const runtimeDirectory = 'quorate-metrics'
-const METRICS = `/run/${runtimeDirectory}/machine.prom`
+const gaugesPath = `/run/${runtimeDirectory}/machine.prom`
 
 /**
  * `settings` are extra lines for the [Service] section. The resource limits keep the service from
@@ -84,7 +87,7 @@ const renderCollectorFiles = (cluster: Cluster, machine: MachineSpec): ManagedFi
   }
 
   const variables = {
-    METRICS,
+    METRICS: gaugesPath,
     ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }),
     ...(readyScript && balancerVariables),
   }
@@ -106,7 +109,9 @@ const renderCollectorFiles = (cluster: Cluster, machine: MachineSpec): ManagedFi
   ]
 }
 
-/** The salt is not random, so that the same password gives the same file. */
+/**
+ * The login of haproxy's stats page. The salt is fixed, so the same password gives the same file.
+ */
 const renderLoginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): ManagedFile[] => {
   if (!metrics?.statsPage) return []
 
@@ -131,19 +136,19 @@ const renderLoginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec):
  */
 export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const jobs = listScrapeJobs(cluster, machine)
-  const collects = jobs.includes('machine')
-  const relays = jobs.includes('haproxy')
-  if (!collects && !relays) return []
+  const hasMachineJob = jobs.includes('machine')
+  const hasHaproxyJob = jobs.includes('haproxy')
+  if (!hasMachineJob && !hasHaproxyJob) return []
 
-  const login = relays ? renderLoginFiles(cluster, machine) : []
+  const login = hasHaproxyJob ? renderLoginFiles(cluster, machine) : []
   const variables = {
     ADDRESS: machine.address,
-    ...(collects && { MACHINE_PORT: metricsPorts.machine, METRICS }),
-    ...(relays && { HAPROXY_PORT: metricsPorts.haproxy, HAPROXY: haproxyMetricsSocket }),
+    ...(hasMachineJob && { MACHINE_PORT: metricsPorts.machine, METRICS: gaugesPath }),
+    ...(hasHaproxyJob && { HAPROXY_PORT: metricsPorts.haproxy, HAPROXY: haproxyMetricsSocket }),
   }
 
   return [
-    ...(collects ? renderCollectorFiles(cluster, machine) : []),
+    ...(hasMachineJob ? renderCollectorFiles(cluster, machine) : []),
     ...login,
     {
       path: servePath,
@@ -154,7 +159,7 @@ export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFil
     renderUnit(serveUnit, 'Serves metrics to Prometheus', servePath, variables, [
       'Type=forking',
       'DynamicUser=yes',
-      ...(relays ? ['SupplementaryGroups=haproxy'] : []),
+      ...(hasHaproxyJob ? ['SupplementaryGroups=haproxy'] : []),
       ...(login.length > 0 ? [`EnvironmentFile=${loginPath}`] : []),
     ]),
   ]

@@ -1,3 +1,6 @@
+// Translates a kubeadm cluster's kube-proxy and CoreDNS into cluster file settings, for `quorate
+// adopt`. A setting that the file cannot express is an "obstacle", and stops the adoption.
+
 import { isDeepStrictEqual } from 'node:util'
 import { parseCidr } from '../../../base/ipv4.js'
 import { type Mapping, mergeDeeply } from '../../../base/merge.js'
@@ -91,23 +94,18 @@ export const kubeProxySettings = (
     })
   }
 
-  const config = withoutDefaults(
-    rest,
-    (path, value) =>
-      (!fieldsWithMeaningfulZero.test(path) &&
-        ['', '0', '0s', 0, false].includes(value as string)) ||
-      (path === 'bindAddress' && value === '0.0.0.0') ||
-      isOwned(
-        draft,
-        { program: 'kube-proxy' },
-        ownedKubeProxyFields.find(({ field }) => field === path),
-        path,
-        value,
-      ),
-  )
+  const config = withoutDefaults(rest, (path, value) => {
+    const isUnset =
+      !fieldsWithMeaningfulZero.test(path) && ['', '0', '0s', 0, false].includes(value as string)
+    if (isUnset || (path === 'bindAddress' && value === '0.0.0.0')) return true
+
+    const ownedField = ownedKubeProxyFields.find(({ field }) => field === path)
+    return isOwned(draft, { program: 'kube-proxy' }, ownedField, path, value)
+  })
 
   const keep = { mode: mode || 'iptables', image: daemonSet.spec.template.spec.containers[0].image }
-  // With quorate's default, a large node would have a smaller conntrack table after its next boot.
+  // Write out kube-proxy's own conntrack defaults. With quorate's, a large node would have a
+  // smaller table after its next boot.
   const conntrackDefaults =
     (config.conntrack as Mapping | undefined)?.maxPerCore === 0
       ? {}

@@ -1,3 +1,6 @@
+// quorate points the `kubernetes` Service at the load balancer. This decides whether that could cut
+// off an adopted cluster's pods, for example through their egress policies.
+
 import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
 import type { ApiAddress } from '../../../model/cluster.js'
 import { apiServerPort } from '../../../render/endpoint.js'

@@ -1,3 +1,7 @@
+// Turns the discovered state of a kubeadm cluster into a cluster file, for `quorate adopt`. The
+// file's `keep` fields list what stays as kubeadm installed it. An "obstacle" is a setting that the
+// file cannot express, and stops the adoption.
+
 import type { Mapping } from '../../../base/merge.js'
 import { listDiscoveredMachines } from '../../../discover/machines.js'
 import type { MachineSpec, Role } from '../../../model/cluster.js'

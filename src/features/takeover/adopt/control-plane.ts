@@ -1,3 +1,6 @@
+// Translates a kubeadm cluster's static pods into cluster file settings, for `quorate adopt`. The
+// `check` functions add obstacles (reasons to refuse) and notes to the draft instead of throwing.
+
 import type { Mapping } from '../../../base/merge.js'
 import { defaults } from '../../../config/defaults.js'
 import { getKubeadmClusterConfig } from '../../../doctor/live/kubeadm-records.js'
@@ -161,15 +164,15 @@ export const deriveControlPlaneSettings = (draft: Draft, name: string): ControlP
   if (isStacked) checkStackedEtcdClients(draft, apiServers, members)
 
   const etcd = podSettings(draft, 'etcd', members, network.dnsDomain)
-  const parts = flaggedComponents.map((component) => ({
+  const componentSettings = flaggedComponents.map((component) => ({
     component,
     ...podSettings(draft, component, listManifests(component), network.dnsDomain),
   }))
 
-  // kubeadm would derive both flags from the cluster file, so their current values are pinned.
-  // Cloud resources have the previous cluster name in their names.
+  // kubeadm would derive both flags from the cluster file, so their current values are written out.
+  // --cluster-name must not change, because cloud resources are named after it.
   const clusterName = getManifestFlag(controllerManager, 'cluster-name') ?? 'kubernetes'
-  const derived = compact({
+  const preservedFlags = compact({
     'cluster-name': clusterName === name ? undefined : clusterName,
     'allocate-node-cidrs':
       getManifestFlag(controllerManager, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
@@ -190,14 +193,16 @@ export const deriveControlPlaneSettings = (draft: Draft, name: string): ControlP
     controlPlane: compact({
       extraArgs: compact(
         Object.fromEntries(
-          parts.map(({ component, extraArgs }) => [
+          componentSettings.map(({ component, extraArgs }) => [
             component,
-            component === 'controllerManager' ? { ...derived, ...extraArgs } : extraArgs,
+            component === 'controllerManager' ? { ...preservedFlags, ...extraArgs } : extraArgs,
           ]),
         ),
       ),
-      files: compact(Object.fromEntries(parts.map(({ component, files }) => [component, files]))),
-      patches: [...parts, etcd].flatMap(({ patches }) => patches),
+      files: compact(
+        Object.fromEntries(componentSettings.map(({ component, files }) => [component, files])),
+      ),
+      patches: [...componentSettings, etcd].flatMap(({ patches }) => patches),
     }),
     etcd: isStacked
       ? {

@@ -1,3 +1,6 @@
+// Recognises kubeadm's default Corefile, optionally with custom upstreams and stub domains. The
+// patterns match the text after comments are removed and whitespace is collapsed.
+
 const servers = String.raw`(\d[\d.: ]*\d)`
 const limit = String.raw`(?: \{ max_concurrent 1000 \})?`
 

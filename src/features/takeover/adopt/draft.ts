@@ -1,3 +1,5 @@
+// The types and helpers with which `quorate adopt` turns a kubeadm cluster into a cluster file.
+
 import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
 import { isMapping, type Mapping } from '../../../base/merge.js'
@@ -8,7 +10,9 @@ import type { DiscoveredHost, Discovery, LiveHost } from '../../../model/discove
 /** Something that a cluster file cannot express, and what the user can do about it. */
 export interface Obstacle {
   machine?: string
+  /** Describes the obstacle. */
   what: string
+  /** The hint for the user. */
   next: string
 }
 
@@ -18,7 +22,7 @@ export interface SideFile {
   text: string
 }
 
-/** Where the side files go. The second directory is private. */
+/** Where the side files go: `plain` is beside the cluster file, `secret` in the state directory. */
 export interface Directories {
   plain: string
   secret: string

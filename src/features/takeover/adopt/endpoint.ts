@@ -1,3 +1,6 @@
+// Derives the API endpoint of a kubeadm cluster for `quorate adopt`, and decides whether quorate
+// takes over its load balancers or leaves them to the user.
+
 import { isIP } from 'node:net'
 import { listOtherBalancerUses } from '../../../doctor/keepalived/other-uses.js'
 import { findEndpointInstance, findEndpointProxy } from '../../../doctor/live/balancers.js'
@@ -64,7 +67,7 @@ const adoptBalancers = (
   }))
 
   const [first] = setups
-  const areServices = setups.every(
+  const allRunUnderSystemd = setups.every(
     ({ host, proxy }) =>
       proxy &&
       [proxy.program, 'keepalived' as const].every(
@@ -73,7 +76,7 @@ const adoptBalancers = (
   )
   if (
     !first?.proxy ||
-    !areServices ||
+    !allRunUnderSystemd ||
     balancers.some((host) => findConfiguredProcess(host, 'pacemaker'))
   ) {
     return undefined
@@ -88,7 +91,7 @@ const adoptBalancers = (
     })
   }
 
-  // A load balancer that quorate does not know would take the virtual IP too.
+  // Refuse if a load balancer may be undiscovered, because it would take the virtual IP too.
   const isAlone = setups.length === 1 && first.instance?.peers.length === 0
   if (isAlone || !balancers.some((host) => hasAddress(host, discovery.endpoint?.address ?? ''))) {
     obstacles.push({
@@ -155,7 +158,8 @@ export const deriveEndpointSettings = (
     return { endpoint: endpointByName, balancer: 'external' }
   }
 
-  // Nodes get their own proxies, which need no further address.
+  // The endpoint is a control plane's own API server. Nodes get local proxies, which need no
+  // virtual IP.
   if (
     port === 6443 &&
     listHostsWithRole(draft, 'control-plane').some(({ machine }) => machine.address === address)

@@ -1,3 +1,6 @@
+// Derives `spec.etcd` from a kubeadm cluster's stacked or external etcd, for `quorate adopt`.
+// Anything unsupported is added to the draft as an obstacle, which stops the adoption.
+
 import { posix } from 'node:path'
 import { getComponentVersion } from '../../../bundle/pins.js'
 import { getEtcdBundlePart } from '../../../config/etcd-versions.js'
@@ -38,7 +41,7 @@ const checkMembership = ({ discovery, obstacles }: Draft, manifests: readonly Ma
   }
 }
 
-/** The certificates that quorate issues for etcd have no custom SANs. */
+/** Reports custom SANs, because the etcd certificates that quorate issues would drop them. */
 const checkCertificateNames = ({ obstacles }: Draft, manifests: readonly Manifest[]): void => {
   for (const { host } of manifests) {
     const defaultNames = [

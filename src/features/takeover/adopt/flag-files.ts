@@ -1,3 +1,6 @@
+// Finds the files that control plane flags name, such as an audit policy, so that `quorate adopt`
+// can copy them for `spec.controlPlane.files`.
+
 import { posix } from 'node:path'
 import type { FlaggedComponent } from '../../../model/cluster.js'
 import { findHostFileText } from '../../../model/discovery.js'

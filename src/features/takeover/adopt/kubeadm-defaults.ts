@@ -1,7 +1,5 @@
-/**
- * What kubeadm 1.34 to 1.37 writes into static pods by default (kubeadm:
- * phases/controlplane, phases/etcd).
- */
+// What kubeadm 1.34 to 1.37 writes into static pods by default (kubeadm: phases/controlplane,
+// phases/etcd). `quorate adopt` treats every difference from this as the user's customisation.
 
 import { pkiDir } from '../../../model/managed-file.js'
 

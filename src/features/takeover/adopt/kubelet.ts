@@ -1,3 +1,6 @@
+// Extracts the user's kubelet settings from a kubeadm node, for `quorate adopt`. An "owned" field
+// is one that quorate sets itself, so the cluster file cannot carry it over.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Mapping } from '../../../base/merge.js'
 import { type OwnedField, ownedKubeletFields } from '../../../config/owned-fields.js'
@@ -18,7 +21,9 @@ import type { Network } from './network.js'
 export interface KubeletSettings {
   config: Mapping
   extraArgs: Record<string, string>
+  /** What stays as kubeadm installed it, until `quorate upgrade`. */
   keep: NonNullable<MachineSpec['keep']>
+  /** The kubelet runs with --cloud-provider=external. */
   hasCloud: boolean
 }
 
@@ -163,8 +168,8 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
 
   return {
     config: {
-      // quorate's defaults would add thresholds that evict running pods, or contradict the user's
-      // setting.
+      // Override those of quorate's defaults that would add eviction thresholds, or contradict the
+      // user's settings.
       ...(config.evictionHard ? { mergeDefaultEvictionSettings: false } : {}),
       ...(Object.keys(config).some((field) => field.startsWith('shutdownGracePeriod'))
         ? { shutdownGracePeriod: '0s', shutdownGracePeriodCriticalPods: '0s' }

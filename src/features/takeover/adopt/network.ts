@@ -1,3 +1,5 @@
+// Derives the pod, Service and machine subnets of a kubeadm cluster, for `quorate adopt`.
+
 import {
   formatAddress,
   isInRange,
@@ -106,6 +108,7 @@ export const machineSubnets = (
     new Set(subnets).size > 1 && zones.every((zone, i) => zone && zoneSubnets[zone] === subnets[i])
   if (hasSubnetPerZone) return { zoneSubnets }
 
+  // Widen the first host's subnet bit by bit, until it contains all hosts.
   const [address, length = '24'] = (subnets[0] ?? '').split('/')
   const candidates = Array.from({ length: Number(length) + 1 }, (_, i) =>
     normalizeCidr(`${address}/${Number(length) - i}`),

@@ -6,8 +6,8 @@ const zoneLabel = 'topology.kubernetes.io/zone'
 const controlPlaneTaint = 'node-role.kubernetes.io/control-plane'
 
 /**
- * Labels and taints that the kubelet, kubeadm and controllers write. They stay on the node, and in
- * the file they would no longer follow their source.
+ * Labels and taints that the kubelet, kubeadm and controllers write. They are not copied to the
+ * cluster file, which would freeze their values.
  */
 const systemManagedKeys =
   /^((beta\.)?kubernetes\.io\/(hostname|os|arch|instance-type)$|node-role\.kubernetes\.io\/control-plane$|topology\.kubernetes\.io\/zone$|([\w-]+\.)*node\.(cloudprovider\.)?kubernetes\.io\/|failure-domain\.beta\.|[\w.-]*csi[\w.-]*\/|nvidia\.com\/gpu\.|(ToBeDeleted|DeletionCandidate)\w+Autoscaler$|node\.cilium\.io\/)/

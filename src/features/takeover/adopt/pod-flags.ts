@@ -1,3 +1,6 @@
+// Compares a static pod's flags with kubeadm's defaults, so that `quorate adopt` can copy the
+// user's changes to the cluster file.
+
 import { redactedValue } from '../../../model/discovery.js'
 import { etcdHealthPort } from '../../../render/etcd.js'
 import { type Draft, isSecret } from './draft.js'
@@ -40,35 +43,35 @@ export const findUserFlags = (
   dnsDomain: string,
 ): Record<string, string[]> => {
   const { host, path, flags } = manifest
-  const { fixed, free, derived } = kubeadmFlags(pod, host.machine, dnsDomain)
+  const { fixed: required, free: overridable, derived } = kubeadmFlags(pod, host.machine, dnsDomain)
 
   const refuse = (description: string, hint: string): [] => {
     draft.obstacles.push({ machine: host.name, what: `${path} ${description}`, next: hint })
     return []
   }
 
-  const missingFlags = Object.keys({ ...fixed, ...free }).filter((name) => !flags[name])
+  const missingFlags = Object.keys({ ...required, ...overridable }).filter((name) => !flags[name])
   const removedFlags = missingFlags.flatMap((name): [string, string[]][] => {
     const builtInDefault = builtInDefaults[name]
     if (builtInDefault !== undefined) return [[name, [builtInDefault]]]
 
-    // kubeadm leaves these out itself, and the free flags of etcd depend on its version.
+    // kubeadm leaves these out itself, and etcd's overridable flags depend on its version.
     const isOptional =
       (name === 'authorization-mode' && flags['authorization-config']) ||
       name === 'leader-elect' ||
-      (pod === 'etcd' && name in free)
+      (pod === 'etcd' && name in overridable)
 
     return isOptional
       ? []
       : refuse(
           `is missing --${name}, which quorate would add`,
-          `add --${name}=${fixed[name] ?? free[name]}`,
+          `add --${name}=${required[name] ?? overridable[name]}`,
         )
   })
 
   const changedFlags = Object.entries(flags).flatMap(([name, values]): [string, string[]][] => {
     const [first = ''] = values
-    const desired = fixed[name]
+    const desired = required[name]
     if (derived.includes(name) || (name === 'listen-metrics-urls' && offersOwnMetrics(manifest))) {
       return []
     }
@@ -90,7 +93,7 @@ export const findUserFlags = (
       )
     }
 
-    const isDefault = values.length === 1 && (desired !== undefined || first === free[name])
+    const isDefault = values.length === 1 && (desired !== undefined || first === overridable[name])
     return isDefault ? [] : [[name, values]]
   })
 

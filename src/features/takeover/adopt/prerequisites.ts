@@ -1,3 +1,6 @@
+// Checks that `quorate adopt` supports a cluster's installer, versions, operating systems and
+// container runtimes. Each reason to refuse is collected as an "obstacle".
+
 import { supportedArchitectures } from '../../../base/architecture.js'
 import {
   isSupported,

@@ -1,3 +1,6 @@
+// Turns the user's changes to one kubeadm static pod into the extraArgs, files and patches of a
+// cluster file, for `quorate adopt`.
+
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { stringify } from 'yaml'
@@ -95,7 +98,7 @@ export const podSettings = (
     )
   }
 
-  // quorate would keep only ten older logs.
+  // quorate's default keeps only ten old audit logs, so set 0 (unlimited) explicitly.
   if (auditLogPath?.startsWith('/') && !first.flags['audit-log-maxbackup']) {
     flags.push(['audit-log-maxbackup', ['0']])
   }

@@ -53,13 +53,13 @@ const findRejections = async (
  * takeover: the checks report it.
  */
 export const validateAdmission = async ({
-  baseline: { cluster, takeover, intended },
+  baseline: { cluster, takeover, intended: unfinishedChange },
   session,
 }: ChangeContext): Promise<Problem[]> => {
-  if (!isTakeoverUnfinished(takeover) || intended) return []
+  if (!isTakeoverUnfinished(takeover) || unfinishedChange) return []
 
   const { ctx } = await session()
-  // Without an API server, a check refuses the takeover.
+  // Nothing to report without an API server: a failed health check refuses the takeover anyway.
   if (!(await ctx.api(2000))) return []
 
   const rejectionMessages = await queryApiServer(ctx, (client) =>

@@ -27,9 +27,9 @@ const saveTakeoverBackup = async (
  * backup. A restore needs none, because it replaces the data.
  */
 export const backupBeforeTakeover = ({
-  baseline: { takeover, intended },
+  baseline: { takeover, intended: unfinishedChange },
 }: ChangeContext): Preparation[] => {
-  if (!takeover || takeover.backup !== undefined || intended?.restore) return []
+  if (!takeover || takeover.backup !== undefined || unfinishedChange?.restore) return []
 
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {

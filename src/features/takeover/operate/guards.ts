@@ -16,7 +16,10 @@ export const unfinishedTakeover = ({ cluster, takeover, intent }: IdentifiedClus
  * Refuses `leave` while machines have `keep`: the user of an adopted cluster may expect it to
  * remove only quorate, and not the cluster.
  */
-export const refuseLeavingAdoptedCluster = ({ cluster, files }: IdentifiedCluster): Problem[] =>
-  [cluster, ...files].some((file) => keptMachines(file).length > 0)
+export const refuseLeavingAdoptedCluster = ({
+  cluster,
+  files: recordedSpecs,
+}: IdentifiedCluster): Problem[] =>
+  [cluster, ...recordedSpecs].some((spec) => keptMachines(spec).length > 0)
     ? [problem('adopted-cluster-stays', { cluster: cluster.name })]
     : []

@@ -12,21 +12,22 @@ import { keptMachines } from '../model.js'
 import { isTakeoverUnfinished } from './record.js'
 
 /**
- * The takeover sends pods to the virtual IP. If their network plugin does not masquerade, a load
- * balancer that is not a node may have no route back to them. A NetworkPolicy can stop any one pod,
- * so a node counts only if none of its pods gets through.
+ * Refuses the takeover if pods reach an API server but not the virtual IP, where the `kubernetes`
+ * Service will send them. If their network plugin does not masquerade, a load balancer that is not
+ * a node may have no route back to them. A NetworkPolicy can stop any one pod, so a node fails only
+ * if none of its pods gets through.
  */
 export const validatePodConnectivity = async ({
-  baseline: { cluster, files, takeover, owners },
+  baseline: { cluster, files: recordedSpecs, takeover, owners: hostIdentities },
   target: { fleet },
 }: ChangeContext): Promise<Problem[]> => {
   const { endpoint } = cluster
-  const [running] = files
+  const [running] = recordedSpecs
   const [server] = controlPlanes(cluster)
 
-  const isServed =
+  const virtualIpExists =
     running !== undefined && hasVirtualIp(running) && isSameApiEndpoint(running.endpoint, endpoint)
-  if (!isTakeoverUnfinished(takeover) || !podsUseBalancer(cluster) || !isServed || !server) {
+  if (!isTakeoverUnfinished(takeover) || !podsUseBalancer(cluster) || !virtualIpExists || !server) {
     return []
   }
 
@@ -34,7 +35,7 @@ export const validatePodConnectivity = async ({
     endpoint: `${endpoint.address}/${endpoint.port}`,
     server: `${server.address}/${apiServerPort}`,
   })
-  const testedNodes = keptMachines(cluster).filter(({ name }) => owners.has(name))
+  const testedNodes = keptMachines(cluster).filter(({ name }) => hostIdentities.has(name))
   const responses = await Promise.all(
     testedNodes.map(({ name }) => fleet.machine(name).sh(script, { timeoutMs: 60_000 })),
   )

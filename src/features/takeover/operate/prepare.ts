@@ -49,6 +49,8 @@ export const prepareTakeover = async (
     })
 
     await writeKubeconfig(session, undefined)
+
+    // Mark the cluster as in service, with no unfinished change.
     const at = new Date().toISOString()
     await replaceFile(state.served, `${at}\n`)
     await rm(state.intended, { force: true })

@@ -1,3 +1,7 @@
+// Implements `quorate adopt` for a kubeadm cluster: discovers it, refuses if a cluster file cannot
+// express it ("obstacles"), and saves that file and the CAs locally. The cluster itself only
+// changes with the next `quorate apply`.
+
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -112,9 +116,8 @@ const collectCAs = async (
   const controlPlaneHosts = listLiveHosts(discovery).filter(({ machine }) =>
     machine.roles.includes('control-plane'),
   )
-  const machine =
-    (controlPlaneHosts.find(({ live }) => live.digests[`${pkiDir}/ca.key`]) ?? controlPlaneHosts[0])
-      ?.name ?? ''
+  const hostWithCaKey = controlPlaneHosts.find(({ live }) => live.digests[`${pkiDir}/ca.key`])
+  const machine = (hostWithCaKey ?? controlPlaneHosts[0])?.name ?? ''
   const isStacked = controlPlaneHosts.some((host) => findStaticPodManifest(host, 'etcd'))
   const texts = await Promise.all(
     caFileNames.map(async (name) => [

@@ -1,3 +1,5 @@
+// Adds the takeover of an adopted kubeadm cluster to the steps of `apply`, and records its end.
+
 import { type Cluster, controlPlanes, isSameMachine, nodes } from '../../../model/cluster.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
@@ -34,6 +36,7 @@ export const withAdopted = async (session: Session): Promise<Session> => {
     : session
 }
 
+/** Whether an API server must stop listening on all addresses, to free its port for a proxy. */
 const releasesPort = (running: Cluster, desired: Cluster): boolean =>
   desired.machines.some(
     (machine) =>
@@ -49,14 +52,14 @@ const releasesPort = (running: Cluster, desired: Cluster): boolean =>
  */
 export const buildTakeoverContribution = async (session: Session): Promise<Contribution> => {
   const { cluster, ctx, connections, state } = session
-  const files = await readPossibleSpecs(state)
+  const recordedSpecs = await readPossibleSpecs(state)
   const needs = {
     machines: [...(ctx.adopted?.machines.keys() ?? [])],
     renamed:
-      ctx.adopted && files[0] && findPreviousEndpointMachine(files[0], cluster)
-        ? controlPlanes(files[0]).map(({ name }) => name)
+      ctx.adopted && recordedSpecs[0] && findPreviousEndpointMachine(recordedSpecs[0], cluster)
+        ? controlPlanes(recordedSpecs[0]).map(({ name }) => name)
         : [],
-    releasesPort: files.some((running) => releasesPort(running, cluster)),
+    releasesPort: recordedSpecs.some((running) => releasesPort(running, cluster)),
   }
 
   const pods = readyPodsWork(

@@ -1,3 +1,7 @@
+// Reasons to refuse a change to a cluster that was adopted from kubeadm. A "kept" machine (one with
+// `keep`) still runs its original containerd and kubelet; a "released" one gets quorate's in this
+// change. The first of the recorded specs is the running one.
+
 import { isOlderKernel } from '../../../base/kernel.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import type { Cluster } from '../../../model/cluster.js'
@@ -25,11 +29,11 @@ import { toAdoptedState } from './tree.js'
  * `keep` is valid only for a machine that `quorate adopt` found, and only until it has received
  * quorate's binaries.
  */
-const validateKeptMachines = ({ cluster, files }: Baseline): Problem[] => {
-  const latestFile = files.at(-1)
+const validateKeptMachines = ({ cluster, files: recordedSpecs }: Baseline): Problem[] => {
+  const latestSpec = recordedSpecs.at(-1)
   const isKept = (machine: (typeof cluster.machines)[number]): boolean =>
-    latestFile !== undefined &&
-    keptMachines(latestFile).some((candidate) => isSameMachine(candidate, machine))
+    latestSpec !== undefined &&
+    keptMachines(latestSpec).some((candidate) => isSameMachine(candidate, machine))
 
   const reason = "quorate adopt did not find it, or it has since received quorate's binaries"
   return keptMachines(cluster).flatMap((machine) =>
@@ -41,16 +45,19 @@ const validateKeptMachines = ({ cluster, files }: Baseline): Problem[] => {
  * Whether a running node gets quorate's binaries. A reinstalled host also loses
  * `keep`, but that is a repair.
  */
-const replacesKeptBinaries = ({ cluster, owners }: Baseline, running: Cluster): boolean =>
-  releasedMachines(running, cluster).some(({ name }) => owners.get(name)?.kubeletRuns)
+const replacesKeptBinaries = (
+  { cluster, owners: hostIdentities }: Baseline,
+  running: Cluster,
+): boolean =>
+  releasedMachines(running, cluster).some(({ name }) => hostIdentities.get(name)?.kubeletRuns)
 
 /**
  * Changes that restart pods must wait until the takeover has finished, and the Kubernetes version
  * cannot change while components of the old version are kept.
  */
 const validateChangeOrder = (baseline: Baseline): Problem[] => {
-  const { cluster, files, takeover, intent } = baseline
-  const [running] = files
+  const { cluster, files: recordedSpecs, takeover, intent } = baseline
+  const [running] = recordedSpecs
   if (!running) return []
 
   const version = detectVersionChange(baseline)
@@ -81,9 +88,9 @@ const validateChangeOrder = (baseline: Baseline): Problem[] => {
  * one of them.
  */
 const validateHealth = (baseline: Baseline): Problem[] => {
-  const { files, takeover, intended, checks } = baseline
-  const [running] = files
-  if (intended || !running) return []
+  const { files: recordedSpecs, takeover, intended: unfinishedChange, checks } = baseline
+  const [running] = recordedSpecs
+  if (unfinishedChange || !running) return []
   if (isTakeoverUnfinished(takeover)) {
     return refuseFailedChecks({
       ...baseline,
@@ -99,12 +106,12 @@ const validateHealth = (baseline: Baseline): Problem[] => {
  * are queried. An unresponsive member fails a health check instead.
  */
 const validateEtcdVersion = async ({
-  baseline: { cluster, takeover, files },
+  baseline: { cluster, takeover, files: recordedSpecs },
   session,
 }: ChangeContext): Promise<Problem[]> => {
   if (
     !cluster.machines.some(hasEtcdPod) ||
-    !(isTakeoverUnfinished(takeover) || files.some(({ keep }) => keep?.etcdImage))
+    !(isTakeoverUnfinished(takeover) || recordedSpecs.some(({ keep }) => keep?.etcdImage))
   ) {
     return []
   }
@@ -122,19 +129,19 @@ const validateEtcdVersion = async ({
 }
 
 /**
- * Adopted nodes have had no preflight, and kube-proxy does not start in nftables mode on an old
- * kernel.
+ * Checks the kernels before kube-proxy changes to nftables mode, in which it does not start on an
+ * old kernel. Adopted nodes have had no preflight.
  */
 const validateKernels = async ({
-  baseline: { cluster, files, absent },
+  baseline: { cluster, files: recordedSpecs, absent: unreachableMachines },
   session,
 }: ChangeContext): Promise<Problem[]> => {
-  const [running] = files
+  const [running] = recordedSpecs
   if (!running?.keep?.kubeProxy || cluster.keep?.kubeProxy) return []
 
   const { ctx } = await session()
   const nodeFacts = await Promise.all(
-    nodes(withoutMachines(running, absent)).map(({ name }) => ctx.facts(name)),
+    nodes(withoutMachines(running, unreachableMachines)).map(({ name }) => ctx.facts(name)),
   )
 
   return nodeFacts
@@ -148,12 +155,14 @@ const validateKernels = async ({
  * Runs the preflight rules for quorate's containerd and kubelet on the nodes that will get them.
  */
 const validateReleasedNodes = async ({
-  baseline: { cluster, files, absent },
+  baseline: { cluster, files: recordedSpecs, absent: unreachableMachines },
   target: { fleet },
   options,
 }: ChangeContext<PlanOptions>): Promise<Problem[]> => {
-  const [running] = files
-  const released = running ? releasedMachines(running, withoutMachines(cluster, absent)) : []
+  const [running] = recordedSpecs
+  const released = running
+    ? releasedMachines(running, withoutMachines(cluster, unreachableMachines))
+    : []
   const results = released.map(async (spec): Promise<Problem[]> => {
     const inspectOptions = {
       programs: listPackagedBinaries(cluster, spec),
@@ -181,7 +190,7 @@ const validateReleasedNodes = async ({
 }
 
 const findManualEdits = async ({
-  baseline: { cluster, takeover, owners },
+  baseline: { cluster, takeover, owners: hostIdentities },
   target: { fleet },
   options,
 }: ChangeContext<PlanOptions>): Promise<Problem[]> => {
@@ -194,7 +203,7 @@ const findManualEdits = async ({
   }
 
   const results = await Promise.all(
-    [...owners.keys()].map((machine) => changedSinceAdoption(ctx, machine)),
+    [...hostIdentities.keys()].map((machine) => changedSinceAdoption(ctx, machine)),
   )
   return results.flatMap((result) => result ?? [])
 }

@@ -1,3 +1,7 @@
+// Replaces an adopted cluster's proxies and keepalived with quorate's, without moving the virtual
+// IP. The old and new keepalived speak different VRRP versions, so each would take the address if
+// both ran. The "holder" is the balancer that has the address; the others are standbys.
+
 import { fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
@@ -25,14 +29,14 @@ import {
 import { proxyHealthCheck } from '../../../virtual-ip/proxy-check.js'
 
 const stagingDirectory = '/var/lib/quorate/hand-over'
-const unit = 'quorate-hand-over'
+const handOverUnit = 'quorate-hand-over'
 const keepalived = 'keepalived.service'
 
 /** An adopted machine that had keepalived, or that holds the virtual IP. */
 interface Balancer {
   name: string
-  /** It holds the virtual IP. */
-  holds: boolean
+
+  holdsVirtualIp: boolean
   /** It runs quorate's keepalived. */
   isDone: boolean
   obstacle: Problem | undefined
@@ -48,15 +52,22 @@ const inspectBalancers = async (ctx: StepContext): Promise<Balancer[]> => {
 
       if (!facts?.reachable) {
         return hadKeepalived
-          ? [{ name, holds: false, isDone: false, obstacle: notReplaceable('it does not respond') }]
+          ? [
+              {
+                name,
+                holdsVirtualIp: false,
+                isDone: false,
+                obstacle: notReplaceable('it does not respond'),
+              },
+            ]
           : []
       }
 
-      const holds = hasAnyVirtualIp(ctx.cluster, facts)
+      const holdsVirtualIp = hasAnyVirtualIp(ctx.cluster, facts)
       if (facts.files[recordPath(keepalivedConfigPath)] !== undefined) {
-        return [{ name, holds, isDone: true, obstacle: undefined }]
+        return [{ name, holdsVirtualIp, isDone: true, obstacle: undefined }]
       }
-      if (!hadKeepalived && !holds) return []
+      if (!hadKeepalived && !holdsVirtualIp) return []
 
       const isBalancer = getMachineByName(ctx.cluster.machines, name).roles.includes('balancer')
       const reason = hadKeepalived
@@ -66,7 +77,7 @@ const inspectBalancers = async (ctx: StepContext): Promise<Balancer[]> => {
       return [
         {
           name,
-          holds,
+          holdsVirtualIp,
           isDone: false,
           obstacle: hadKeepalived && isBalancer ? undefined : notReplaceable(reason),
         },
@@ -134,6 +145,14 @@ const stageFiles = async (ctx: StepContext, machine: string): Promise<string> =>
   )
 }
 
+/**
+ * The commands of guest/balancer/hand-over.sh:
+ * - `proxy`: a standby starts and verifies the new proxy.
+ * - `withdraw`: a standby stops the user's keepalived.
+ * - `switch`: the holder replaces both services, and keeps the virtual IP.
+ * - `join`: a standby starts quorate's keepalived.
+ * - `take-back`: rolls back to the user's services.
+ */
 type HandOverCommand = 'proxy' | 'withdraw' | 'switch' | 'join' | 'take-back'
 
 /** A failed hand-over command. `rolledBack`: the machine runs the user's services again. */
@@ -172,7 +191,7 @@ const runHandOverCommand = async (
     force: force ? 'yes' : '',
   })
 
-  const unitScript = guestScript('install/run-unit.sh', { unit, script })
+  const unitScript = guestScript('install/run-unit.sh', { unit: handOverUnit, script })
   const { exit, stderr } = await ctx.fleet
     .machine(machine)
     .sh(unitScript, { timeoutMs: 300_000, allowFailure: true })
@@ -184,7 +203,7 @@ const runHandOverCommand = async (
  * Waits for any hand-over command that an interrupted run left active, then inspects the balancers.
  */
 const inspectWhenIdle = async (ctx: StepContext): Promise<Balancer[]> => {
-  const waitScript = `while systemctl is-active --quiet ${unit}; do sleep 0.5; done`
+  const waitScript = `while systemctl is-active --quiet ${handOverUnit}; do sleep 0.5; done`
   for (const { name } of await inspectBalancers(ctx)) {
     await ctx.fleet.machine(name).sh(waitScript, { timeoutMs: 300_000 })
     ctx.forget(name)
@@ -203,17 +222,20 @@ const handOver = async (ctx: StepContext, balancers: readonly Balancer[]): Promi
   const run = (name: string, command: HandOverCommand, force = false): Promise<void> =>
     runHandOverCommand(ctx, name, command, devices.get(name) ?? '', force)
 
+  // The holder finishes first. So if any balancer is done, only standbys remain.
   const holder =
     pendingBalancers.length === balancers.length
-      ? (pendingBalancers.find(({ holds }) => holds) ?? pendingBalancers[0])
+      ? (pendingBalancers.find(({ holdsVirtualIp }) => holdsVirtualIp) ?? pendingBalancers[0])
       : undefined
   const standbys = pendingBalancers.filter((balancer) => balancer !== holder)
   let isSwitching = holder === undefined
 
   try {
     for (const { name } of standbys) await run(name, 'proxy')
-    // A standby that holds the address already is one holder too many.
-    await Promise.all(standbys.map(({ name, holds }) => run(name, 'withdraw', holds || !holder)))
+    // Force the withdrawal if a standby also has the virtual IP, or the holder is already done.
+    await Promise.all(
+      standbys.map(({ name, holdsVirtualIp }) => run(name, 'withdraw', holdsVirtualIp || !holder)),
+    )
     isSwitching = true
     if (holder) await run(holder.name, 'switch')
   } catch (error) {
@@ -234,10 +256,7 @@ const handOver = async (ctx: StepContext, balancers: readonly Balancer[]): Promi
 }
 
 /**
- * Replaces the user's proxies and keepalived with quorate's. The two speak different versions of
- * VRRP, and each would take the virtual IP if it heard only the other. So the address does not
- * move: the standbys verify the new proxy and stop their keepalived, the holder replaces both
- * services and keeps the address, and the standbys join it. Throws balancer-not-replaceable,
+ * Hands over all load balancers in one step. Throws balancer-not-replaceable,
  * balancer-hand-over-taken-back and balancer-hand-over-unfinished.
  */
 export const takeOverBalancers: StepWork = {

@@ -1,3 +1,6 @@
+// Step wrappers for nodes adopted from kubeadm. Such a node runs its original kubelet and
+// containerd while it has `keep` in the cluster file, and gets quorate's when `keep` is removed.
+
 import { getComponentVersion } from '../../../bundle/pins.js'
 import { prepareToStopMember } from '../../../etcd/stop.js'
 import { guestScript } from '../../../machine/guest-script.js'
@@ -34,15 +37,19 @@ export const withKeptKubelet = (upload: StepWork): StepWork => ({
   run: upload.run,
 })
 
+/** Numbers containerd's minor releases consecutively: 1.7 is 7, and its successor 2.0 is 8. */
+const toReleaseIndex = (version: string): number => {
+  const [, major, minor] = /(\d+)\.(\d+)/.exec(version) ?? []
+  return Number(minor) + (major === '1' ? 0 : 8)
+}
+
 /**
  * containerd takes over running containers only from the minor version before, and 2.0 from 1.7
  * (containerd: RELEASES.md).
  */
 export const takesOverContainers = (from: string, to: string): boolean => {
-  const [fromRelease = 0, toRelease = 0] = [from, to].map((version) => {
-    const [, major, minor] = /(\d+)\.(\d+)/.exec(version) ?? []
-    return Number(minor) + (major === '1' ? 0 : 8)
-  })
+  const fromRelease = toReleaseIndex(from)
+  const toRelease = toReleaseIndex(to)
 
   return toRelease === fromRelease || toRelease === fromRelease + 1
 }
@@ -69,6 +76,7 @@ const findPodRestartReason = async (
   if (config === undefined) return undefined
 
   const usesSystemdDriver = /^cgroupDriver: systemd$/m.test(config)
+  // quorate uses the systemd driver, unless the machine itself is a container.
   const needsSystemdDriver = container === undefined
   if (usesSystemdDriver !== needsSystemdDriver) return 'the cgroup driver changes'
 
@@ -99,6 +107,7 @@ export const withPodTermination = (install: StepWork): StepWork => ({
       status.state === 'todo' ? await findPodRestartReason(ctx, machine) : undefined
     if (status.state !== 'todo' || !restartReason) return status
 
+    // The load balancer (`entry`) is not a pod, so it keeps running.
     const interrupts = listProvidedServices(getMachineByName(ctx.cluster.machines, machine)).filter(
       (part) => part !== 'entry',
     )

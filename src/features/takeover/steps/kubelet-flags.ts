@@ -11,9 +11,10 @@ const dropIn = {
 }
 
 /**
- * `quorate adopt` has copied the flags of KUBELET_EXTRA_ARGS to the cluster file, and the variable
- * would override each change there. This comes after the kubelet has got them from the file, so
- * that it never runs without them. The user's files stay as they are.
+ * Unsets KUBELET_EXTRA_ARGS with a drop-in. `quorate adopt` has copied its flags to the cluster
+ * file, and the variable would override every change there. This runs after the kubelet has
+ * received the flags from the file, so that it never runs without them. The user's files stay as
+ * they are.
  */
 export const unsetKubeletExtraArgs: StepWork = {
   observe: async (ctx, machine) => {

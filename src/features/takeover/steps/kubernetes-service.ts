@@ -1,3 +1,5 @@
+// Keeps the API reachable for pods while a takeover replaces kubeadm's API servers.
+
 import { setTimeout } from 'node:timers/promises'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'

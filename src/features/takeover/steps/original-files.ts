@@ -1,3 +1,6 @@
+// Protects the files that the takeover of a kubeadm cluster replaces: detects edits since `quorate
+// adopt`, and saves copies. A file's "record" is quorate's copy of what it last wrote.
+
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
@@ -70,7 +73,7 @@ export const changedSinceAdoption = async (
     ...paths.map(recordPath),
   ])
 
-  // Quorate writes the configuration of a load balancer before its record.
+  // A load balancer's configuration is written before its record, so check the file's header too.
   const isWrittenByQuorate = async (path: string): Promise<boolean> =>
     currentDigests[recordPath(path)] !== undefined ||
     (await fleet.machine(machine).read(path))?.startsWith('# Written by quorate') === true

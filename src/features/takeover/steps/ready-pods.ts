@@ -1,3 +1,6 @@
+// Before Kubernetes 1.35, a kubelet restart makes pods with probes unready. A takeover waits for
+// them on each node, so that an application does not lose replicas on several nodes at once.
+
 import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
@@ -109,7 +112,7 @@ const waitForPods = async (
 
   const initialRenewTime = await readRenewTime()
   const startMs = clock.nowMs()
-  let reportsSinceMs: number | undefined
+  let leaseRenewedAtMs: number | undefined
   let pendingPods: Pod[] = []
 
   const isReadyAgain = (pod: Pod): boolean => {
@@ -118,18 +121,18 @@ const waitForPods = async (
 
     return (
       since !== readyBefore.get(pod.metadata.uid) ||
-      (reportsSinceMs !== undefined && clock.nowMs() - reportsSinceMs >= probedAfterMs(pod))
+      (leaseRenewedAtMs !== undefined && clock.nowMs() - leaseRenewedAtMs >= probedAfterMs(pod))
     )
   }
 
   const pollPods = async (): Promise<true | undefined> => {
-    if (reportsSinceMs === undefined && (await readRenewTime()) !== initialRenewTime) {
-      reportsSinceMs = clock.nowMs()
+    if (leaseRenewedAtMs === undefined && (await readRenewTime()) !== initialRenewTime) {
+      leaseRenewedAtMs = clock.nowMs()
     }
-    // The load balancers of a new endpoint may start only after this node, and must not wait for
-    // it.
+    // Stop waiting if the kubelet cannot report because the endpoint is down: the load balancers of
+    // a new endpoint may start only after this step.
     if (
-      reportsSinceMs === undefined &&
+      leaseRenewedAtMs === undefined &&
       clock.nowMs() - startMs >= leaseTimeoutMs &&
       !(await isEndpointUp(access))
     ) {
@@ -163,9 +166,9 @@ const waitForPods = async (
 }
 
 /**
- * Before Kubernetes 1.35, a restart of the kubelet makes pods with probes not ready. `noting` wraps
- * the work that restarts it on one of the `nodes`, and notes the Ready pods before. `awaiting`
- * waits until these are Ready again, and throws pods-not-ready-again after five minutes.
+ * Returns a wrapper and a step. The wrapper records the Ready pods before a step restarts the
+ * kubelet on one of the `nodes`. The step waits until they are Ready again, and throws
+ * pods-not-ready-again after five minutes.
  */
 export const readyPodsWork = (
   nodes: readonly string[],
