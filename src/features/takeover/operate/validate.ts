@@ -133,7 +133,7 @@ const validateEtcdVersion = async ({
  * old kernel. Adopted nodes have had no preflight.
  */
 const validateKernels = async ({
-  baseline: { cluster, files: recordedSpecs, absent: unreachableMachines },
+  baseline: { cluster, files: recordedSpecs, absent: unreachableWorkers },
   session,
 }: ChangeContext): Promise<Problem[]> => {
   const [running] = recordedSpecs
@@ -141,7 +141,7 @@ const validateKernels = async ({
 
   const { ctx } = await session()
   const nodeFacts = await Promise.all(
-    nodes(withoutMachines(running, unreachableMachines)).map(({ name }) => ctx.facts(name)),
+    nodes(withoutMachines(running, unreachableWorkers)).map(({ name }) => ctx.facts(name)),
   )
 
   return nodeFacts
@@ -155,13 +155,13 @@ const validateKernels = async ({
  * Runs the preflight rules for quorate's containerd and kubelet on the nodes that will get them.
  */
 const validateReleasedNodes = async ({
-  baseline: { cluster, files: recordedSpecs, absent: unreachableMachines },
+  baseline: { cluster, files: recordedSpecs, absent: unreachableWorkers },
   target: { fleet },
   options,
 }: ChangeContext<PlanOptions>): Promise<Problem[]> => {
   const [running] = recordedSpecs
   const released = running
-    ? releasedMachines(running, withoutMachines(cluster, unreachableMachines))
+    ? releasedMachines(running, withoutMachines(cluster, unreachableWorkers))
     : []
   const results = released.map(async (spec): Promise<Problem[]> => {
     const inspectOptions = {

@@ -35,7 +35,6 @@ const keepalived = 'keepalived.service'
 /** An adopted machine that had keepalived, or that holds the virtual IP. */
 interface Balancer {
   name: string
-
   holdsVirtualIp: boolean
   /** It runs quorate's keepalived. */
   isDone: boolean
