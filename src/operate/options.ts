@@ -46,7 +46,10 @@ export interface PlanOptions extends CommandOptions, Permissions {
 }
 
 export interface ApplyOptions extends ChangeOptions, PlanOptions, ProbeOptions {
-  /** Source of the bundle if it is not in the cache. */
+  /**
+   * How to get the binaries if they are not cached: compile them from Go `modules`, or download
+   * upstream `releases`.
+   */
   source: 'modules' | 'releases' | 'auto'
   /** Remove hosts that are no longer in the file. */
   removeMachines?: boolean

@@ -1,3 +1,6 @@
+// Steps are observed before any of them runs, so one that looks done may become necessary after an
+// earlier step. This file predicts such steps for the plan.
+
 import type { PlannedStep } from '../model/plan.js'
 import type { Slot } from './expand.js'
 import type { Need } from './phases.js'

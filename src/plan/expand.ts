@@ -1,3 +1,6 @@
+// Expands phases (phases.ts) into a dependency graph with one node, a `Slot`, for each phase and
+// machine.
+
 import { type Cluster, isSameMachine, type MachineSpec } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
 import type { Need, Phase, Rollout, Stage } from './phases.js'
@@ -10,6 +13,7 @@ export interface Slot {
   stage: string
   title: string
   machine?: string
+  /** Ids of the slots that must finish first. */
   needs: string[]
   /** Additional dependencies if a rollout changes the machines in batches. */
   needsIfChanging?: string[]

@@ -1,3 +1,7 @@
+// The phases that build a cluster, as data. A phase is one task with its dependencies (`needs`),
+// and a stage is a titled group of phases. In a running cluster, a rollout changes machines in
+// batches, each after a "gate": a wait for health checks. Titles state the result of a phase.
+
 import { needsGuestRoutes } from '../features/hosted/render/guest-routes.js'
 import {
   balancers,
@@ -86,7 +90,7 @@ export interface Phase {
   needs: Need[]
   /**
    * Replaces `needs` in a downgrade to an older minor version. No kube-proxy and no kubelet may be
-   * newer than an API server, so they change first instead of last (see also `shouldChangeNodesFirst` in
+   * newer than an API server, so they change first instead of last (see also `nodesFirst` in
    * rollout.ts).
    */
   needsInDowngrade?: Need[]
@@ -95,7 +99,9 @@ export interface Phase {
    * phase as pending too.
    */
   follows?: Need[]
+  /** Steps in the same lane run one at a time, except in the lane `any`. */
   lane: Lane
+  /** The disruption that the plan shows for this phase. */
   risk: Risk
   /** The phase changes nothing and only waits for the result of others. */
   awaits: boolean
@@ -166,7 +172,10 @@ const installNeeds = [
 
 /** These phases stop the control plane of a machine, and set its data aside. */
 const afterDataSetAside = [same('restore/stop'), same('recovery/begin'), same('recovery/leave')]
-/** The objects in a backup cannot be observed before it is restored. */
+/**
+ * The objects in a backup cannot be observed before it is restored, so their phases are planned as
+ * pending.
+ */
 const afterRestore = [all('restore/stop')]
 
 const nodesTitle = 'nodes have their pod subnet, zone and taints'

@@ -1,3 +1,7 @@
+// Turns the steps of a change into a rolling update. A `Slot` is a step in the dependency graph.
+// Machines change in batches, and before each batch a "gate" step waits for health checks. "API
+// machines" are those with a role other than worker: control planes, etcd and load balancers.
+
 import { groupBy } from '../base/group-by.js'
 import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, etcdMachines, type MachineSpec, workers } from '../model/cluster.js'
@@ -55,7 +59,7 @@ export interface RolloutBatch {
  * The largest number of workers that change at once: a third. During an upgrade or a reboot, their
  * pods need space on the others. Without this limit, the workers of a cluster without zones would
  * all be cordoned together. The kubelet of an adopted node restarts without a drain, and its pods
- * can be not ready for a moment.
+ * can be not ready for a moment, so clusters with such nodes change one worker at a time.
  */
 const getMaxBatchSize = (cluster: Cluster): number =>
   keptMachines(cluster).length > 0 ? 1 : Math.max(1, Math.floor(workers(cluster).length / 3))
@@ -120,9 +124,9 @@ const buildBatches = (
   }
 
   const machines = cluster.machines.filter(({ name }) => interruptedNames.has(name))
-  const impairedMachines = machines.filter(({ name }) => state.impaired.includes(name))
+  const unhealthyMachines = machines.filter(({ name }) => state.impaired.includes(name))
   const healthyMachines = machines.filter(({ name }) => !state.impaired.includes(name))
-  const repairBatches = impairedMachines.map(({ name }) => ({ machines: [name], gate: [] }))
+  const repairBatches = unhealthyMachines.map(({ name }) => ({ machines: [name], gate: [] }))
 
   const apiMachines = healthyMachines.filter((machine) => rollout.by(machine) === 'machine')
   const apiBatches = sortApiMachines(apiMachines, state).map(({ name }) => ({
@@ -231,7 +235,8 @@ const planGroup = (
   const interruptedNames = new Set(interruptingSlots.flatMap((slot) => slot.machine ?? []))
   const isInterrupted = ({ name }: MachineSpec): boolean => interruptedNames.has(name)
 
-  // A new kubelet must not be newer than an API server.
+  // A new kubelet must not be newer than an API server, so in an upgrade it starts after they have
+  // changed.
   const changingApiServers = listNames((machine) => hasApiServer(machine) && isInterrupted(machine))
   const joiningNodes = listNames((machine) => !hasApiServer(machine) && !isInterrupted(machine))
   const kubeletSlots = slots.filter((slot) => kubeletStartPhases.includes(slot.phase))

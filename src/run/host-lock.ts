@@ -1,3 +1,6 @@
+// A lock file on a cluster's hosts keeps operators on different computers from changing it at the
+// same time. It works like a lease: its owner refreshes it, and it expires otherwise.
+
 import { randomBytes } from 'node:crypto'
 import { describeError } from '../base/describe-error.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -49,8 +52,9 @@ interface LockRefresher {
 }
 
 /**
- * The first command on a host logs in, which takes many seconds if the host waits for its name
- * server or directory service. ssh itself gives up earlier if nothing responds at the address.
+ * The timeout is long, because the first command on a host logs in, which takes many seconds if the
+ * host waits for its name server or directory service. ssh itself gives up earlier if nothing
+ * responds at the address.
  */
 const findReachableHosts = async (hosts: readonly Machine[]): Promise<Machine[]> => {
   const logins = await Promise.allSettled(
@@ -79,10 +83,9 @@ const acquireOnHosts = async (
 }
 
 /**
- * Takes the lock of a cluster on its hosts, so that two operators on different computers do not
- * change it at the same time. The lock is held on every given host that responds, and refreshed
- * regularly. If quorate dies, it is free after `staleMs`. Throws cluster-locked with owner and age,
- * or host-lock-failed if hosts respond but none takes it.
+ * Takes the lock on every given host that responds, and refreshes it regularly. If quorate dies, it
+ * is free after `staleMs`. Throws cluster-locked with owner and age, or host-lock-failed if hosts
+ * respond but none takes it.
  */
 export const takeHostLock = async (
   hosts: readonly Machine[],
@@ -235,7 +238,7 @@ const startRefreshing = (
         toleratedUntilMs = Date.now() + staleMs / 4
       })
     },
-    // A refresh that completes after the release would lock the hosts again.
+    // A refresh that completes after the release would lock the hosts again, so wait for it.
     stop: async () => {
       clearInterval(timer)
       await pendingRefresh

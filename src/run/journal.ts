@@ -1,3 +1,6 @@
+// Distributes the events of a run (one invocation of quorate) to listeners, and appends them to the
+// journal: a cluster's log of changes, with one JSON event per line.
+
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, mkdir, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -10,15 +13,14 @@ import { toLocalDiskProblem } from './local-disk.js'
 type Listener = (event: Event) => void
 
 /**
- * One invocation of quorate. It adds the common fields to each event, and all listeners get the
- * same event.
+ * Adds the run id, a sequence number and the time to each event, and passes it to all listeners.
  */
 export interface Run {
   id: string
   emit: Emit
   /**
-   * Calls the listener for all earlier events and every later one. Returns a function that removes
-   * the listener.
+   * Replays earlier events to the listener (the first `maxReplayedEvents`, without progress
+   * events), then calls it for every new one. Returns a function that removes the listener.
    */
   listen(listener: Listener): () => void
 }
@@ -30,8 +32,8 @@ const generateRunId = (now: Date): string => {
 }
 
 /**
- * Version 1 of the event format has `steps` in `run.started`. A run starts before it has a plan, so
- * `steps.planned` reports them later.
+ * Version 1 of the event format requires a step count in `run.started`. A run starts before it has
+ * a plan, so the count defaults to 0, and `steps.planned` reports the real one later.
  */
 const withCompatibilityFields = (body: EventBody): EventBody =>
   body.type === 'run.started' ? { ...body, steps: body.steps ?? 0 } : body
@@ -45,7 +47,7 @@ export const startRun = (
   const id = generateRunId(now())
   const listeners = new Set([listener])
 
-  // The journal is opened only once the cluster is known, and needs the events before that.
+  // The journal is opened only once the cluster is known, so earlier events are buffered for it.
   const replayBuffer: Event[] = []
   let seq = 0
 
@@ -73,7 +75,7 @@ export const startRun = (
   }
 }
 
-/** The log of quorate's changes to a cluster. Each JSON line is appended with a single write. */
+/** An open journal file. Each line is appended with a single write. */
 export interface Journal {
   /** Writes pending lines, syncs the disk and closes the file. */
   close(): Promise<void>
@@ -99,6 +101,7 @@ export const openJournal = async (
 ): Promise<Journal> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const file = await open(path, 'a+', 0o600)
+  // Terminate a truncated line, so that it does not corrupt the next event.
   if (await hasPartialLastLine(file)) await file.appendFile('\n')
 
   let pendingWrites: Promise<unknown> = Promise.resolve()

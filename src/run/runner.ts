@@ -1,3 +1,6 @@
+// Runs a dependency graph of steps. Each step first observes whether it is needed, and runs only
+// then, so a command can be repeated after an interruption.
+
 import { describeError } from '../base/describe-error.js'
 import type { Emit } from '../model/event.js'
 import type { Lane, PlannedStep } from '../model/plan.js'
@@ -7,6 +10,10 @@ import { toLocalDiskProblem } from './local-disk.js'
 
 export interface StepResult {
   step: string
+  /**
+   * `done`: nothing had to change. `blocked`: observing the step showed that it cannot run.
+   * `not-run`: a dependency failed, or the run was interrupted.
+   */
   outcome: 'done' | 'changed' | 'failed' | 'blocked' | 'not-run'
   ms: number
   /** Why the step was necessary. */
@@ -80,7 +87,7 @@ const runStep = async (
   const { emit, nowMs } = options
   const startedMs = nowMs()
   const location = step.machine === undefined ? {} : { machine: step.machine }
-  const label = { step: step.id, title: step.title, ...location }
+  const eventFields = { step: step.id, title: step.title, ...location }
 
   const record = (outcome: StepResult['outcome'], fields: Partial<StepResult> = {}): StepResult => {
     const result = { step: step.id, outcome, ms: nowMs() - startedMs, ...fields }
@@ -90,7 +97,7 @@ const runStep = async (
 
   const succeed = (outcome: 'done' | 'changed', fields?: Pick<StepResult, 'reason'>): void => {
     const { ms } = record(outcome, fields)
-    emit({ type: 'step.done', ...label, ms, changed: outcome === 'changed' })
+    emit({ type: 'step.done', ...eventFields, ms, changed: outcome === 'changed' })
   }
 
   const fail = (
@@ -100,7 +107,7 @@ const runStep = async (
     more: Problem[] = [],
   ): void => {
     const { ms } = record(outcome, { problem: cause, ...(more.length > 0 ? { more } : {}) })
-    emit({ type: 'step.failed', ...label, ms, problem: cause, ...(detail ? { detail } : {}) })
+    emit({ type: 'step.failed', ...eventFields, ms, problem: cause, ...(detail ? { detail } : {}) })
   }
 
   try {
@@ -109,7 +116,7 @@ const runStep = async (
     if (status.state === 'done') return succeed('done')
 
     options.signal?.throwIfAborted()
-    emit({ type: 'step.started', ...label, reason: status.reason })
+    emit({ type: 'step.started', ...eventFields, reason: status.reason })
     await step.run()
 
     succeed(step.awaits ? 'done' : 'changed', { reason: status.reason })
@@ -120,7 +127,7 @@ const runStep = async (
       return
     }
 
-    const problems = flattenErrors(error).map((part) => asProblem(part, step.machine))
+    const problems = flattenErrors(error).map((innerError) => asProblem(innerError, step.machine))
     const [mainProblem = asProblem(error, step.machine), ...otherProblems] = problems
     const detail = error instanceof Error ? describeCauses(error) : undefined
     fail('failed', mainProblem, detail, otherProblems)
@@ -135,9 +142,9 @@ const summarize = (results: StepResult[], isAborted: boolean): RunOutcome => ({
 })
 
 /**
- * Runs each step when its dependencies are done: in parallel, but one at a time within a lane. A
- * failed step blocks only its dependents, and all causes are reported. Does not throw for a failed
- * step: see the outcome.
+ * Runs each step when its dependencies are done: in parallel, but one at a time within a lane (a
+ * mutual exclusion group). A failed step blocks only its dependents, and all causes are reported.
+ * Does not throw for a failed step: see the outcome.
  */
 export const runSteps = async (
   steps: readonly Step[],

@@ -1,3 +1,5 @@
+// Finds the machines that gain or lose the load balancer role in a change.
+
 import {
   balancers,
   type Cluster,

@@ -1,3 +1,5 @@
+// The built-in cluster is the lab that commands use when they are given no cluster file.
+
 import { totalmem } from 'node:os'
 import { measureCpuPower } from '../../base/cpu-power.js'
 import { builtInCluster } from '../../config/init.js'
@@ -9,8 +11,8 @@ import { readApplied, readIntended } from '../state/applied.js'
 import { getStateDir } from '../state/state.js'
 
 /**
- * In reference cores. One is enough to run a drill with the `fast` timing profile. With much less,
- * leases expire while an API server restarts.
+ * In the unit of `measureCpuPower`: cores of a reference CPU. One core is enough to run a drill
+ * with the `fast` timing profile. With much less, leases expire while an API server restarts.
  */
 const minCpuPowerForFastProfile = 0.7
 
@@ -23,7 +25,7 @@ const findExistingLab = async (cluster: Cluster): Promise<Cluster | undefined> =
   return record && { ...cluster, timing: record.cluster.timing }
 }
 
-/** Loads the cluster that commands use when they are given no cluster file. */
+/** Loads the built-in cluster. If its lab exists, it keeps the timing profile of that lab. */
 export const resolveBuiltInCluster = async (): Promise<Cluster> => {
   const cluster = builtInCluster()
   return (await findExistingLab(cluster)) ?? cluster

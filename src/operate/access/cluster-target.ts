@@ -49,8 +49,9 @@ export const chooseProviderName = (cluster: Cluster): Place => {
  * Kubernetes version of the last change of this cluster. Undefined if there was none from this
  * computer.
  */
-const readRunningVersion = ({ cluster, intended }: StateDir): string | undefined => {
-  const path = [cluster, intended].find((candidate) => existsSync(candidate))
+const readRunningVersion = (state: StateDir): string | undefined => {
+  const recordPaths = [state.cluster, state.intended]
+  const path = recordPaths.find((candidate) => existsSync(candidate))
   return path && parseChange(readFileSync(path, 'utf8'), path).cluster.kubernetesVersion
 }
 
@@ -99,8 +100,9 @@ export const withCurrentAccess = (
   const findInFile = (machine: MachineSpec): MachineSpec | undefined =>
     machines.find((other) => isSameMachine(machine, other))
 
-  // Most settings are common to all machines. So a machine that is no longer in the file follows
-  // its peers, if all those that shared its value now agree on another.
+  // A machine that was removed from the file has no current SSH settings. Most settings are common
+  // to all machines, so it gets a new value if all machines that shared its old value now agree on
+  // one.
   const inferSshAccess = (removed: MachineSpec): SshAccess => {
     const settings = loginFields.map((field) => {
       const oldValue = removed.ssh?.[field]

@@ -1,3 +1,6 @@
+// Resolves a command's argument, a cluster file or a cluster name, into a `Target`, and opens
+// read-only sessions on it. An observed cluster is one that quorate inspects but does not manage.
+
 import { existsSync, statSync } from 'node:fs'
 import { type Cluster, isSameMachine } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'

@@ -1,3 +1,6 @@
+// Caches the two things that steps compare for each machine: its facts (the state read over SSH)
+// and its desired files (rendered from the cluster spec).
+
 import { availableParallelism, cpus } from 'node:os'
 import { memo } from '../../base/memo.js'
 import { type Cluster, controlPlanes, type MachineSpec } from '../../model/cluster.js'
@@ -30,8 +33,8 @@ interface CacheOptions {
 const labInterface = 'host0'
 
 /**
- * These depend only on this computer. Otherwise, adding a machine to a lab would restart
- * everything.
+ * Render options for a machine that is a container. They must not depend on the number of machines,
+ * or adding one to a lab would restart everything.
  */
 const getLabRenderOptions = (isLab: boolean): MachineFilesOptions => ({
   lab: true,
@@ -56,8 +59,8 @@ const getHostRenderOptions = (
 })
 
 /**
- * Caches the two things that steps compare for each machine: its observed facts and its desired
- * files. Both are loaded on first use.
+ * Loads facts and files on first use. `forget` drops a machine's cached facts, and `learn` updates
+ * them without querying it again.
  */
 export const createMachineCache = (
   { cluster, fleet, timing, pki }: CacheSources,
@@ -86,7 +89,8 @@ export const createMachineCache = (
   const getFacts = memo(async (name: string): Promise<MachineFacts> => {
     if (unreachableMachines.has(name)) return unreachableFacts(name, 'does not respond')
 
-    // The type of the machine is not known yet. A container has more files, so its list is used.
+    // Only the facts show whether the machine is a container. A container has more files, so query
+    // its paths to cover both cases.
     const configFiles = renderConfigFiles(name, labRenderOptions)
     const secretFiles = (await getSecretFiles(name)) ?? []
     const paths = [...configFiles, ...secretFiles].map(({ path }) => path)

@@ -1,3 +1,6 @@
+// Prevents changes to the hosts of another cluster, and changes based on outdated local state. A
+// machine's owner is the cluster that it belongs to, identified by the digest of its CA.
+
 import { fallBackTo } from '../../base/trace.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { guestScript } from '../../machine/guest-script.js'
@@ -20,6 +23,7 @@ export interface MachineOwner {
   caDigest?: string
   /** The cluster name. */
   name?: string
+  /** The last completed change. */
   applied?: ChangeRecord
   /** A change that was started after `applied` and not completed. */
   intended?: ChangeRecord
@@ -40,7 +44,10 @@ const parseOwnerOutput = (output: string, machine: string): MachineOwner => {
     return text === undefined ? undefined : parseChange(text, path, machine)
   }
 
-  const [caDigest, name, node, kubelet] = ['authority', 'name', 'node', 'kubelet'].map(getField)
+  const caDigest = getField('authority')
+  const name = getField('name')
+  const node = getField('node')
+  const kubeletState = getField('kubelet')
   const applied = getRecord('applied', appliedPath)
   const intended = selectUnfinishedChange(applied, getRecord('intended', intendedPath))
 
@@ -50,7 +57,7 @@ const parseOwnerOutput = (output: string, machine: string): MachineOwner => {
     ...(applied ? { applied } : {}),
     ...(intended ? { intended } : {}),
     ...(node ? { node } : {}),
-    ...(kubelet ? { kubeletRuns: kubelet === 'active' } : {}),
+    ...(kubeletState ? { kubeletRuns: kubeletState === 'active' } : {}),
   }
 }
 
@@ -162,7 +169,7 @@ export const refuseNewerChange = ({
   intended,
 }: OwnershipFacts): Problem[] => {
   const hostRecords = [...owners].flatMap(([name, owner]) => {
-    // A host without a CA has no other part of the cluster yet.
+    // A host without a CA has no other part of the cluster yet, so ignore its record.
     if (!owner.caDigest) return []
 
     const record = owner.intended ?? owner.applied

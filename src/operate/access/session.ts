@@ -1,3 +1,7 @@
+// A session bundles what a command needs to work on one cluster: SSH and API clients, the PKI, and
+// the context that steps receive. A cluster is "in service" once its API has responded for the
+// first time, because users may depend on it from then on.
+
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { splitPemBlocks } from '../../base/pem.js'
@@ -25,6 +29,7 @@ import { createMachineCache } from './machine-cache.js'
 export interface SessionOptions extends Permissions {
   emit: Emit
   signal?: AbortSignal
+  /** Identifies the bundle of binaries and images to install. Empty if none is needed. */
   bundleDigest: string
   bundleVersions?: Readonly<Record<string, string>>
   upload?: (machine: string) => Promise<void>
@@ -33,7 +38,7 @@ export interface SessionOptions extends Permissions {
   readOnly: boolean
   /** Machines whose etcd data is permanently lost, confirmed by the operator. */
   dataLost?: readonly string[] | undefined
-  /** Hosts that did not respond to the inspection. */
+  /** Hosts that did not respond to the preflight inspection. */
   uninspected?: ReadonlySet<string>
   /** The cluster restarts with other data, so it counts as new even if it served before. */
   replacesData?: boolean | undefined
@@ -123,8 +128,8 @@ export const openSession = async (
   const host =
     cluster.hosted &&
     (await openHostCluster(cluster.hosted.host, state.providerName, options.signal))
-  const access = await openClusterClients({ cluster, fleet, state }, pki, host?.connections)
-  const { connections, credentials } = access
+  const clients = await openClusterClients({ cluster, fleet, state }, pki, host?.connections)
+  const { connections, credentials } = clients
 
   const timing = getTiming(cluster)
   const machineCache = createMachineCache({ cluster, fleet, timing, pki }, options)
@@ -169,12 +174,12 @@ export const openSession = async (
   }
 
   return {
-    ...access,
+    ...clients,
     ctx,
     pki,
     toleratedFailures: options.toleratedFailures,
     close: async () => {
-      await access.close()
+      await clients.close()
       await host?.close()
     },
   }

@@ -1,3 +1,6 @@
+// An observed cluster is not managed by quorate, so its keys and configuration are not stored
+// locally. For a backup, they are read from its machines.
+
 import { gunzipSync } from 'node:zlib'
 import { machinesDir } from '../../backup/manifest.js'
 import { describeError } from '../../base/describe-error.js'

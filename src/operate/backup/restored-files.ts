@@ -20,19 +20,19 @@ const readIfPresent = (path: string): Promise<string | undefined> =>
  */
 export const restoreSecretFiles = async (
   { cluster, state }: Target,
-  texts: Readonly<Record<string, string>>,
+  backupFiles: Readonly<Record<string, string>>,
 ): Promise<Problem[]> => {
-  const backupConfig = texts[flagsDir + encryptionFlag]
+  const backupConfig = backupFiles[flagsDir + encryptionFlag]
 
   const validateEncryption = async (
     path: string,
     localText: string | undefined,
   ): Promise<Problem[]> => {
-    const gaps = findMissingCiphers(
+    const missingCiphers = findMissingCiphers(
       parseEncryptionResources(backupConfig),
       parseEncryptionResources(localText),
     )
-    if (gaps.length === 0) return []
+    if (missingCiphers.length === 0) return []
 
     if (backupConfig !== undefined) await keepSecretFile(state.pki, backupConfigName, backupConfig)
     const backupConfigHint =
@@ -42,7 +42,7 @@ export const restoreSecretFiles = async (
 
     return [
       problem('backup-needs-keys', {
-        keys: gaps.map(({ cipher, resource }) => `${cipher} for ${resource}`).join(', '),
+        keys: missingCiphers.map(({ cipher, resource }) => `${cipher} for ${resource}`).join(', '),
         path,
         where: backupConfigHint,
       }),
@@ -57,7 +57,7 @@ export const restoreSecretFiles = async (
     : await validateEncryption('the cluster file', undefined)
 
   for (const { flag, name, path } of listControlPlaneUserFiles(cluster)) {
-    const backupText = texts[flagsDir + name]
+    const backupText = backupFiles[flagsDir + name]
     const localText =
       (await readIfPresent(path)) ?? (await readIfPresent(secretCopyPath(state.pki, name)))
 

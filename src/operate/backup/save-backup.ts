@@ -1,3 +1,6 @@
+// Creates the encrypted backup of a cluster, whether quorate manages it or only observes it.
+// `applied` is the record of the last completed change, and `intended` that of an unfinished one.
+
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { type BackupKeys, createEncrypter, ensureLocalBackupKey } from '../../backup/keys.js'
@@ -48,6 +51,7 @@ import { readObservedFiles } from './observed-files.js'
 
 export interface SavedBackup {
   name: string
+  /** The local or remote directory that contains the backup. */
   place: string
   bytes: number
   manifest: Manifest
@@ -207,7 +211,7 @@ const collectManaged = async (
   const { emit } = ctx
   const intended = await readIntended(state)
 
-  // Users may depend on a cluster whose first build was not completed.
+  // Users may depend on a cluster whose first build was not completed, so back it up too.
   const applied = (await readApplied(state)) ?? intended
   if (!applied || ctx.etcd.length === 0) {
     throw problemError('cluster-not-built', { cluster: cluster.name })
@@ -225,7 +229,7 @@ const collectManaged = async (
     throw problemError('keys-changed-during-backup')
   }
 
-  const [cas, leaves, flags] = await Promise.all([
+  const [cas, leafCertificates, flagFileContents] = await Promise.all([
     exportCAs(state.pki),
     exportLeaves(state.pki),
     readFlagFiles(ctx.fleet, applied.cluster, intended?.cluster),
@@ -235,10 +239,10 @@ const collectManaged = async (
     [clusterFileName]: toYaml(applied.cluster),
     [appliedName]: JSON.stringify(applied),
     ...(intended ? { [intendedName]: JSON.stringify(intended) } : {}),
-    [leafCertificatesName]: leaves,
+    [leafCertificatesName]: leafCertificates,
     ...Object.fromEntries(Object.entries(cas).map(([name, text]) => [casDir + name, text])),
     ...(encryptionKeys ? { [encryptionKeysFileName]: encryptionKeys } : {}),
-    ...flags,
+    ...flagFileContents,
   }
 
   const header = {

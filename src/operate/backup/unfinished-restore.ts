@@ -1,3 +1,7 @@
+// Tracks the progress of a restore, so that an interrupted one is reported and can be completed.
+// The stored stages are `stop` (machines may still have the previous data), `begin` (the cluster is
+// starting on the restored data) and `follow` (the API is up, and nodes have yet to catch up).
+
 import { replaceFile } from '../../base/atomic-file.js'
 import { readMemberListWithin } from '../../etcd/members.js'
 import type { CheckResult } from '../../model/check.js'
@@ -22,7 +26,7 @@ export const recordRestore = async (
   stage: UnfinishedRestore['stage'] | 'done',
 ): Promise<void> => {
   await recordRestoreStage(target, stage === 'done' ? undefined : { backup, stage })
-  // From now on, the cluster has data that must not be lost.
+  // From now on, the cluster has data that must not be lost, so mark it as in service.
   if (stage === 'follow' || stage === 'done') {
     await replaceFile(target.state.served, `${new Date().toISOString()}\n`)
   }
@@ -55,7 +59,10 @@ export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
   ]
 }
 
-/** Whether etcd has a quorum. An interrupted command may have just started its members. */
+/**
+ * Whether etcd has a quorum. Waits, because an interrupted command may have just started its
+ * members.
+ */
 export const hasQuorum = (target: Target, options: CommandOptions): Promise<boolean> =>
   withSession(
     target,
@@ -66,27 +73,27 @@ export const hasQuorum = (target: Target, options: CommandOptions): Promise<bool
 /** Adds the remaining stages of an interrupted restore to another change. */
 export const withUnfinishedRestore = async <Options extends BuildOptions>(
   target: RecordingContext,
-  intent: Options,
+  buildOptions: Options,
   etcdHasQuorum: () => Promise<boolean>,
   { isPlan = false } = {},
 ): Promise<Options> => {
-  if (intent.restore) return intent
+  if (buildOptions.restore) return buildOptions
 
   const unfinished = (await readIntended(target.state))?.restore
-  if (!unfinished) return intent
+  if (!unfinished) return buildOptions
 
   const recordStage: OnRestoreStage = (stage) => recordRestore(target, unfinished.backup, stage)
   let { stage } = unfinished
 
-  // All previous members had stopped, so the members that respond have the restored data. Users may
-  // already depend on them.
+  // All previous members had stopped, so a quorum must have the restored data. Users may already
+  // depend on it, so advance the stage instead of treating the cluster as new.
   if (stage === 'begin' && (await etcdHasQuorum())) {
     stage = 'follow'
     if (!isPlan) await recordStage(stage)
   }
 
   return {
-    ...intent,
+    ...buildOptions,
     restore: { stages: postRestoreStages, work: buildAfterRestoreWork(recordStage) },
     replacesData: stage === 'begin',
   }

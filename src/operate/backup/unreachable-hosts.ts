@@ -11,16 +11,16 @@ export const findUnreachableOptionalHosts = async (
   { cluster, fleet, provider }: Omit<Target, 'state'>,
   clock?: Clock,
 ): Promise<string[]> => {
-  // Machines that quorate provisions are started again.
+  // A provider that creates machines (the lab) starts them again, so none has to be skipped.
   if (provider.provisioner) return []
 
   const requiredMachines = listApiAndEtcdMachines(cluster)
-  const optionalNames = cluster.machines
+  const skippableNames = cluster.machines
     .filter((machine) => !requiredMachines.includes(machine))
     .map(({ name }) => name)
 
   const isReachable = await Promise.all(
-    optionalNames.map((name) => respondsEventually(fleet.machine(name), goneAfterMs, clock)),
+    skippableNames.map((name) => respondsEventually(fleet.machine(name), goneAfterMs, clock)),
   )
-  return optionalNames.filter((_, i) => !isReachable[i])
+  return skippableNames.filter((_, i) => !isReachable[i])
 }

@@ -1,3 +1,6 @@
+// Redacts a cluster file for a bug report. It works by allowlist: a key or value is replaced with
+// the `hidden` placeholder unless it is known to be public, that is, safe to share.
+
 import { parse, stringify } from 'yaml'
 import { z } from 'zod'
 import { discardError } from '../../base/trace.js'
@@ -56,7 +59,8 @@ const filterMapping = (
   if (!hasPublicKeys && !(schema instanceof z.ZodObject)) return hidden
 
   const entries = Object.entries(mapping).map(([key, value]) => {
-    // In { a: b,c }, YAML reads the end of a value as a key without a value.
+    // In { a: b,c }, YAML reads the end of a value as a key without a value, so such a key may be
+    // part of a secret.
     const isPublic =
       schema instanceof z.ZodObject
         ? Object.hasOwn(schema.shape, key)
@@ -110,7 +114,8 @@ export const filterClusterFile = (text: string): string => {
     file = parse(text, { merge: true, logLevel: 'error' })
   } catch (error) {
     discardError(error)
-    // The error quotes the file. The report lists its position, from the attempt to load the file.
+    // Drop the error, because it quotes the file. The report still gets its position, from the
+    // attempt to load the file.
     return outlineFile(text)
   }
 

@@ -1,3 +1,6 @@
+// Collects the archive for a bug report: versions, the cluster file, check results, the journal and
+// machine logs. The `filter` functions redact whatever is not known to be safe to share.
+
 import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { release } from 'node:os'
@@ -46,7 +49,7 @@ const readLastEvents = async (path: string): Promise<unknown[]> => {
       return JSON.parse(line)
     } catch (error) {
       discardError(error)
-      // A power failure can leave a truncated line.
+      // A power failure can leave a truncated line, which must not fail the whole journal.
       return line
     }
   })
@@ -61,7 +64,7 @@ const buildArchive = async (files: ReadonlyMap<string, string>): Promise<Buffer>
 }
 
 /** A file of the archive. `read` returns filtered text, or undefined if there is no such file. */
-interface ReportPart {
+interface ReportFile {
   name: string
   description: string
   read: () => Promise<string | undefined>
@@ -104,11 +107,11 @@ const readTrace = async (): Promise<string | undefined> => {
   }
 }
 
-const listClusterParts = (
+const listClusterReportFiles = (
   file: string | undefined,
   { cluster, state, fleet }: Target,
   options: CommandOptions,
-): ReportPart[] => {
+): ReportFile[] => {
   const names = listPublicNames(cluster)
 
   const readChecks = async (): Promise<string> =>
@@ -157,21 +160,23 @@ export const bugReport = async (
   const target = await tryCollect('the cluster', findRunningTarget(file, options.emit))
   const cluster = target?.cluster
 
-  const parts: ReportPart[] = [
+  const reportFiles: ReportFile[] = [
     { name: 'cluster.yaml', description: 'the file', read: () => readClusterFile(file, cluster) },
     { name: 'debug.log', description: 'the trace', read: readTrace },
-    ...(target ? listClusterParts(file, target, options) : []),
+    ...(target ? listClusterReportFiles(file, target, options) : []),
   ]
 
-  const contents = await Promise.all(parts.map((part) => tryCollect(part.description, part.read())))
+  const contents = await Promise.all(
+    reportFiles.map((reportFile) => tryCollect(reportFile.description, reportFile.read())),
+  )
   await target?.fleet.close()
   options.signal.throwIfAborted()
 
   const secrets = readKnownSecrets(cluster)
   const files = new Map([['versions.json', formatVersions(cluster)]])
-  for (const [index, part] of parts.entries()) {
+  for (const [index, reportFile] of reportFiles.entries()) {
     const content = contents[index]
-    if (content !== undefined) files.set(part.name, hideKnownSecrets(content, secrets))
+    if (content !== undefined) files.set(reportFile.name, hideKnownSecrets(content, secrets))
   }
 
   const names = listPublicNames(cluster)

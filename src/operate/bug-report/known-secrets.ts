@@ -1,3 +1,5 @@
+// The last redaction pass of a bug report: hides the passwords that the cluster file refers to.
+
 import { discardError } from '../../base/trace.js'
 import { readSecret } from '../../config/secret.js'
 import { hidden } from '../../log-filter/tokens.js'
@@ -21,7 +23,7 @@ export const readKnownSecrets = (value: unknown): string[] => {
     return readSecret(value, '').split('\n')
   } catch (error) {
     discardError(error)
-    // A report needs no password, and the filters do not depend on this list.
+    // Skip an unreadable secret: the allowlist filters redact the report without this list.
     return []
   }
 }

@@ -1,3 +1,6 @@
+// Redacts journal events, check results and errors for a bug report. The name of a field decides
+// whether its text is kept, redacted like a log, or hidden.
+
 import { isMapping } from '../../config/walk.js'
 import { filterLog } from '../../log-filter/log.js'
 import { hideData } from '../../log-filter/text.js'
@@ -14,6 +17,7 @@ const identifierField =
 const textField =
   /^(?:title|text|detail|claim|evidence|notes|reasons?|causes|says|incomplete|name|probe)$/
 
+/** Keys in the `data` of a problem, which fill the placeholders of its message. */
 const problemTextField = /^(?:claim|reason|message|said|stderr|evidence|what|step|title)$/
 const problemNumberField = /^(?:exit|status|port|count|\w+Ms)$/
 
@@ -49,7 +53,7 @@ export const filterError = (error: unknown, names: PublicNames): string => {
   }
   if (!(error instanceof ProblemError)) return filterLog(describeErrorInFull(error), names)
 
-  // The message of a problem in the cluster file quotes the file.
+  // The message of a problem in the cluster file quotes the file, so report only its position.
   const { code, at } = error.problem
   const detail = at
     ? `line ${at.line}, column ${at.column}`

@@ -1,3 +1,6 @@
+// Warnings based on the baseline, the cluster's health before a change: first what was already
+// wrong, and afterwards what has become worse.
+
 import { groupByRootCause } from '../../check/causes.js'
 import type { CheckResult } from '../../model/check.js'
 import { listPlannedSteps, type Plan } from '../../model/plan.js'
@@ -8,8 +11,8 @@ import type { ChangeContext } from './context.js'
 import { getBaselineFailures } from './tolerated-failures.js'
 
 /**
- * Tells the operator what the change works around: absent workers, failures that it does not
- * repair, edits that it keeps.
+ * Tells the operator what the change works around: unreachable workers, failures that it does not
+ * repair, manual edits that it keeps.
  */
 export const warnOfBaseline = (
   { baseline, options: { emit, toleratedFailures } }: ChangeContext,

@@ -1,3 +1,6 @@
+// Records the baseline: the health of a cluster just before a change. Guards use it to refuse
+// unsafe changes, and later checks use it to tell existing failures from new ones.
+
 import { isDeepStrictEqual } from 'node:util'
 import { checkUntilStable } from '../../check/run-checks.js'
 import { queryApiServer } from '../../drain/access.js'
@@ -23,7 +26,7 @@ export interface Baseline extends IdentifiedCluster {
   /** Workers of the running cluster that do not respond. The change skips them. */
   absent: readonly string[]
   /**
-   * Results of the required checks, ignoring absent workers. Empty if the cluster is not running.
+   * Results of the required checks, ignoring those workers. Empty if the cluster is not running.
    */
   checks: readonly CheckResult[]
   /**
@@ -37,19 +40,20 @@ export const isWorkerOnly = ({ roles }: MachineSpec): boolean =>
   roles.every((role) => role === 'worker')
 
 /**
- * A host that refuses the login is not absent, because it may still serve. Neither is a powered-off
- * lab machine if the command applies the file, because that starts it.
+ * Finds the workers that the change skips. A host that refuses the SSH login does not count,
+ * because it may still run pods. Neither does a powered-off lab machine that the command will
+ * start, or a machine that the user named.
  */
-const findAbsentWorkers = ({
+const findUnreachableWorkers = ({
   cluster,
   files: [running],
   connectionErrors,
-  off,
+  off: poweredOff,
   intent,
 }: IdentifiedCluster): string[] => {
   const startsMachines = intent.kind === 'apply' || intent.kind === 'restore'
-  const isDown = (name: string): boolean =>
-    isUnreachableError(connectionErrors.get(name)) || (off.includes(name) && !startsMachines)
+  const isUnreachable = (name: string): boolean =>
+    isUnreachableError(connectionErrors.get(name)) || (poweredOff.includes(name) && !startsMachines)
 
   const isMember = (machine: MachineSpec): boolean =>
     running?.machines.some((other) => isSameMachine(other, machine)) === true
@@ -57,37 +61,40 @@ const findAbsentWorkers = ({
   return cluster.machines
     .filter((machine) => isWorkerOnly(machine) && isMember(machine))
     .map(({ name }) => name)
-    .filter((name) => isDown(name) && !intent.machines?.includes(name))
+    .filter((name) => isUnreachable(name) && !intent.machines?.includes(name))
 }
 
 /** A drill has its own baseline. After a restore or a removal, nothing is left to compare with. */
 const needsBaselineChecks = ({ intent: { kind } }: IdentifiedCluster): boolean =>
   kind === 'apply' || kind === 'maintenance' || kind === 'operation'
 
-const mayServe = (running: Cluster, unreachable: readonly string[]): boolean =>
+const mayHaveApiServer = (running: Cluster, unreachable: readonly string[]): boolean =>
   running.hosted !== undefined ||
   controlPlanes(running).some(({ name }) => !unreachable.includes(name))
 
 /**
- * Runs the required checks as if the `absent` machines were not in the cluster. Returns no results
+ * Runs the required checks as if the `excludedMachines` were not in the cluster. Returns no results
  * if this computer has no keys for it.
  */
 export const runChecksWithout = async (
   session: Session,
-  absent: readonly string[],
-  only?: readonly string[],
+  excludedMachines: readonly string[],
+  checkIds?: readonly string[],
 ): Promise<CheckResult[]> => {
   if (!session.connections) return []
 
   return checkUntilStable({
     ...(await getObserveOptions(session)),
-    cluster: withoutMachines(session.cluster, absent),
+    cluster: withoutMachines(session.cluster, excludedMachines),
     withAdvice: false,
-    ...(only ? { only } : {}),
+    ...(checkIds ? { only: checkIds } : {}),
   })
 }
 
-/** The checks that can pass without anything that quorate installs. */
+/**
+ * The checks that can pass without anything that quorate installs. Only these run while the
+ * takeover of a kubeadm cluster is unfinished.
+ */
 const installerIndependentChecks = [
   'machines',
   'etcd',
@@ -97,7 +104,7 @@ const installerIndependentChecks = [
 ]
 
 const listDrainedNodes = async ({ ctx }: Session): Promise<string[]> => {
-  // If no API server responds, that already explains the failed checks.
+  // Without an API server, skip the lookup: the outage already explains the failed checks.
   if (!(await ctx.api(1500))) return []
 
   const { items } = await queryApiServer(ctx, (client) => client.list<Node>('/api/v1/nodes'))
@@ -113,20 +120,20 @@ export const observeBaseline = async (
   getSession: () => Promise<Session>,
 ): Promise<Baseline> => {
   const [running] = identified.files
-  const absent = findAbsentWorkers(identified)
+  const unreachableWorkers = findUnreachableWorkers(identified)
   const shouldCheck =
     running !== undefined &&
     needsBaselineChecks(identified) &&
-    mayServe(running, listUnreachableMachines(identified))
-  if (!shouldCheck) return { ...identified, absent, checks: [] }
+    mayHaveApiServer(running, listUnreachableMachines(identified))
+  if (!shouldCheck) return { ...identified, absent: unreachableWorkers, checks: [] }
 
   const session = await getSession()
   const checkIds = isTakeoverUnfinished(identified.takeover)
     ? installerIndependentChecks
     : undefined
   const fleet = createFailFastFleet(session.fleet, identified)
-  const checks = await runChecksWithout({ ...session, fleet }, absent, checkIds)
-  const baseline = { ...identified, absent, checks }
+  const checks = await runChecksWithout({ ...session, fleet }, unreachableWorkers, checkIds)
+  const baseline = { ...identified, absent: unreachableWorkers, checks }
 
   const mayBeResuming =
     identified.intent.stoppedMachines !== undefined && listFailedChecks(baseline).length > 0

@@ -1,3 +1,7 @@
+// Steps that wait for health checks: the final checks of a change, and the gates between the
+// batches of a rollout. A `StepWork` implements a step: `observe` reports whether it is needed, and
+// `run` performs it.
+
 import { existsSync } from 'node:fs'
 import { replaceFile } from '../../base/atomic-file.js'
 import { groupByRootCause } from '../../check/causes.js'
@@ -14,16 +18,16 @@ import type { StepWork } from '../../steps/step.js'
 import { getCurrentAccess, type Session } from '../access/session.js'
 import { createFinalChecks } from './dns-placement.js'
 
-const deadlineMs = 240_000
+const finalChecksTimeoutMs = 240_000
 
 /** On loaded machines, a wait is extended while the cluster makes progress, up to this limit. */
-const longestMs = 600_000
+const maxWaitMs = 600_000
 
 /**
- * Checks use the same CPUs as the starting pods. Measured: with five checks per second, pods start
- * later than with two.
+ * Polling is slow on purpose, because checks use the same CPUs as the starting pods. Measured: with
+ * five checks per second, pods start later than with two.
  */
-const everyMs = 500
+const pollIntervalMs = 500
 
 /**
  * Options to observe a running cluster. Throws cluster-not-built if this computer has no keys for
@@ -103,13 +107,13 @@ const buildChecksError = (failures: CheckResult[], total: number, ms: number): A
  */
 export const createChecksWork = (
   session: Session,
-  { changed, onResults, only, before = [] }: ChecksWorkOptions,
+  { changed, onResults, only, before: recentResults = [] }: ChecksWorkOptions,
 ): StepWork => ({
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
     if (!session.connections) return { state: 'todo', reason: 'nothing is built yet' }
 
-    let results = [...before]
+    let results = [...recentResults]
     if (results.length === 0) {
       results = await checkUntilStable({
         ...(await getCheckOptions(session, session.cluster)),
@@ -135,7 +139,13 @@ export const createChecksWork = (
     const onChange = (result: CheckResult): void => emit({ type: 'check.changed', result })
     const { ok, results, ms } = await waitForChecks(
       { ...observeOptions, ...(only ? { only } : {}) },
-      { deadlineMs, longestMs, everyMs, onChange, accepts },
+      {
+        deadlineMs: finalChecksTimeoutMs,
+        longestMs: maxWaitMs,
+        everyMs: pollIntervalMs,
+        onChange,
+        accepts,
+      },
     )
 
     onResults(results)
@@ -174,7 +184,7 @@ export const createGateWork = (
     const { accepts, ...observeOptions } = await getCheckOptions(session, cluster)
     const { ok, results, ms } = await waitForChecks(
       { ...observeOptions, only: checks },
-      { deadlineMs: gateTimeoutMs, longestMs, everyMs, accepts },
+      { deadlineMs: gateTimeoutMs, longestMs: maxWaitMs, everyMs: pollIntervalMs, accepts },
     )
 
     const failure = results.find((result) => !accepts(result))

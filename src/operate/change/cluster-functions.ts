@@ -1,3 +1,7 @@
+// Decides whether the cluster can do without a machine: it needs an API server, an etcd quorum,
+// enough load balancers and a worker. A machine is "impaired" if it was unreachable or failed a
+// relevant check at the baseline, before the change.
+
 import {
   balancers,
   type Cluster,
@@ -45,14 +49,17 @@ export const clusterFunctions: readonly ClusterFunction[] = [
     listMachines: (cluster) => (hasVirtualIp(cluster) ? balancers(cluster) : []),
     minAvailable: (total, cluster) => neededBalancers(cluster, total),
     checkIds: ['balancer/running', 'virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members'],
-    // A balancer that cannot take over still votes.
+    // A balancer that cannot take over the virtual IP still votes in Pacemaker's quorum, so only
+    // the quorum check shows that it is safe to stop.
     getIdleCheckIds: (cluster) => (decidesByMajority(cluster) ? ['virtual-ip/quorum'] : undefined),
   },
   { name: 'worker', listMachines: workers, minAvailable: () => 1, checkIds: ['nodes/ready'] },
 ]
 
 export interface LostFunction extends ClusterFunction {
-  /** The other machines that do not serve. Empty if there are too few even when all of them do. */
+  /**
+   * The peers that are unhealthy. Empty if there would be too few peers even if all were healthy.
+   */
   down: string[]
 }
 
@@ -79,15 +86,16 @@ export const findFunctionsLostWithout = (
     const idleCheckIds = clusterFunction.getIdleCheckIds?.(cluster) ?? clusterFunction.checkIds
     if (listImpairedMachines(baseline, idleCheckIds).includes(machine)) return undefined
 
-    // An impaired machine may be stopped before any other has recovered.
+    // An impaired machine may be stopped before any other has recovered, so it cannot count on
+    // their recovery.
     const impairedMachines = listImpairedMachines(baseline, clusterFunction.checkIds)
     const recoveredInTime = impairedMachines.includes(machine) ? [] : recoveredMachines
-    const down = peers.filter(
+    const unhealthyPeers = peers.filter(
       (name) => impairedMachines.includes(name) && !recoveredInTime.includes(name),
     )
 
-    const available = peers.length - down.length
-    return available < minAvailable ? { ...clusterFunction, down } : undefined
+    const available = peers.length - unhealthyPeers.length
+    return available < minAvailable ? { ...clusterFunction, down: unhealthyPeers } : undefined
   }
 
   return clusterFunctions.map(findLoss).filter((loss) => loss !== undefined)

@@ -1,3 +1,6 @@
+// The interface between a command that changes a cluster and `runChange` (path.ts), which runs it.
+// Guards are the functions that can refuse a change before its first step.
+
 import type { CheckResult } from '../../model/check.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
@@ -9,7 +12,7 @@ import type { ChangeContext } from './context.js'
 export interface Intent {
   /**
    * - `apply` makes the cluster match its file.
-   * - `restore` does the same, with other data.
+   * - `restore` does the same, with the data of a backup.
    * - `maintenance` takes machines out of service.
    * - `operation` interrupts nothing.
    * - `drill` injects faults.
@@ -22,7 +25,10 @@ export interface Intent {
   file?: string | undefined
   /** The machines that the operator named. */
   machines?: readonly string[]
-  /** Machines that the command stops entirely, one batch after another, unless they are absent. */
+  /**
+   * Machines that the command stops entirely, one batch after another, unless they are unreachable
+   * workers.
+   */
   stoppedMachines?: readonly string[]
   /** The command can repair the machines that it changes, so it waits until they serve. */
   canRepair?: boolean
@@ -63,6 +69,7 @@ export interface Proposal<Options extends CommandOptions = CommandOptions> {
 
 /** Result of a change, for its last event. */
 export interface ChangeOutcome {
+  /** How many steps or objects were changed. */
   changed: number
   /** Default: true. */
   ok?: boolean
@@ -75,8 +82,8 @@ export interface Command<Result, Options extends CommandOptions> extends Proposa
   /** The command name, as it appears in events and locks. */
   verb: string
   /**
-   * Does the work. `plan` is the plan that the guards accepted. A cluster that never served has
-   * none, because nobody depends on it.
+   * Does the work. `plan` is the plan that the guards accepted. A cluster whose API has never been
+   * up has none, because nobody depends on it.
    */
   run: (context: ChangeContext<Options>, plan: Plan | undefined) => Promise<Result>
   getOutcome: (result: Result) => ChangeOutcome

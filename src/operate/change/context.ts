@@ -1,3 +1,6 @@
+// Builds the context in which a command plans and runs a change. It includes the baseline: the
+// health of the cluster before the change.
+
 import { fallBackTo } from '../../base/trace.js'
 import type { Emit } from '../../model/event.js'
 import type { ToleratedFailures } from '../../model/tolerated-failures.js'
@@ -14,7 +17,7 @@ import { findToleratedFailures } from './tolerated-failures.js'
 export interface HostsLocked {
   /** Throws host-lock-lost. Every fleet that changes the hosts calls it before each command. */
   requireLock: () => void
-  /** Absent if no host has a lock. */
+  /** Wraps the reboot of a host that stores the lock. Undefined if no host does. */
   whileRebooting?: HostLock['whileRebooting']
 }
 
@@ -29,7 +32,7 @@ export interface ChangeContext<Options extends CommandOptions = CommandOptions> 
   session: () => Promise<Session>
 }
 
-/** Several stages can find the same problem. */
+/** Several stages can find the same problem, so each warning is emitted only once. */
 const deduplicateWarnings = (emit: Emit): Emit => {
   const emittedWarnings = new Set<string>()
 
@@ -69,10 +72,12 @@ export const withBaseline = async <Result, Options extends CommandOptions>(
   lockedOptions: Options & HostsLocked,
   work: (context: ChangeContext<Options>) => Promise<Result>,
 ): Promise<Result> => {
+  // Sessions share the command's SSH connections, so closing a session must not close them.
   const target = { ...commandTarget, fleet: { ...commandTarget.fleet, close: async () => {} } }
   const options = { ...lockedOptions, emit: deduplicateWarnings(lockedOptions.emit) }
 
-  // When the file is applied, a name may refer to a different machine in the running cluster.
+  // When the file is applied, a name may refer to a different machine in the running cluster, so
+  // none is assumed to be unreachable.
   const unreachable = identified.intent.kind === 'apply' ? [] : listUnreachableMachines(identified)
   let sessionPromise: Promise<Session> | undefined
 

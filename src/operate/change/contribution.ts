@@ -1,3 +1,6 @@
+// Assembles a change from what each feature contributes. A stage is a group of phases, a phase is
+// one task, and its "work" is the implementation that runs on each machine.
+
 import type { PhaseId } from '../../plan/phase-ids.js'
 import type { Stage } from '../../plan/phases.js'
 import type { StepWork } from '../../steps/step.js'

@@ -10,7 +10,7 @@ import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalan
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 
-/** If these checks fail, a new replica may not work where the current one does. */
+/** CoreDNS is not moved while these checks fail, because a new replica may not work. */
 const requiredChecks = /^(dns|nodes|workload)\//
 
 /**
@@ -19,9 +19,9 @@ const requiredChecks = /^(dns|nodes|workload)\//
  */
 const createDnsPlacementWork = ({ toleratedFailures }: Session, checks: StepWork): StepWork => ({
   observe: async (ctx) => {
-    const hasAbsentWorkers = Boolean(toleratedFailures?.workers.length)
+    const hasSkippedWorkers = Boolean(toleratedFailures?.workers.length)
     const failedCheckIds = Object.keys(toleratedFailures?.failedChecks ?? {})
-    const isDegraded = hasAbsentWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
+    const isDegraded = hasSkippedWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
     if (isDegraded) return { state: 'done' }
 
     return observeThroughApi(ctx, async (client) => {
@@ -45,7 +45,8 @@ const createDnsPlacementWork = ({ toleratedFailures }: Session, checks: StepWork
   run: async (ctx, machine) => {
     const deployment = await queryApiServer(ctx, findCorednsDeployment)
     if (deployment && isRollingOut(deployment)) {
-      // Only the checks know how many replicas can be ready while nodes are cordoned.
+      // Only the checks know how many replicas can be ready while nodes are cordoned. So wait only
+      // for the old pods to go, and leave readiness to the checks.
       await waitForCorednsDeployment(ctx, (current) => !hasOutdatedPods(current))
       await checks.run(ctx, machine)
     }
@@ -55,7 +56,9 @@ const createDnsPlacementWork = ({ toleratedFailures }: Session, checks: StepWork
   },
 })
 
-/** The work of the last stage of a change, by phase. */
+/**
+ * Implements the last stage of a change, by phase id: the health checks, then CoreDNS placement.
+ */
 export const createFinalChecks = (
   session: Session,
   checks: StepWork,

@@ -1,3 +1,8 @@
+// Plans (`planTree`) and runs (`runTree`) the steps of a change. Each phase expands into slots, the
+// nodes of the dependency graph, and a slot plus its implementation ("work") is a step. Steps that
+// would interrupt a running cluster are rolled out in batches, separated by gates: steps that wait
+// for health checks.
+
 import { fallBackTo } from '../../base/trace.js'
 import { predictPlannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -302,9 +307,9 @@ const hasOnlyAllowedFailures = ({ mayFail = [] }: StepTree, { results }: RunOutc
     .every(({ step }) => mayFail.includes(step))
 
 /**
- * Runs the steps that `plan` lists, or all steps for a cluster that never served and so has no
- * plan. Only the order of the machines is chosen again, because the etcd leader and the virtual IP
- * may have moved.
+ * Runs the steps that `plan` lists, or all steps for a cluster that has never been in service and
+ * so has no plan. Only the order of the machines is chosen again, because the etcd leader and the
+ * virtual IP may have moved.
  *
  * Throws an AggregateError with the problems of all failed steps, or the problem `interrupted`
  * after a requested stop.

@@ -8,7 +8,7 @@ import type { IdentifiedCluster } from './identify.js'
 
 /** Undefined if the machine responded in any way, or is a different machine with the same name. */
 const findConnectionError = (
-  { cluster, files: recordedSpecs, off, connectionErrors }: IdentifiedCluster,
+  { cluster, files: recordedSpecs, off: poweredOff, connectionErrors }: IdentifiedCluster,
   machine: Machine,
 ): unknown => {
   const { name, address } = machine
@@ -16,7 +16,7 @@ const findConnectionError = (
 
   const error = connectionErrors.get(name)
   if (isUnreachableError(error)) return error
-  if (!off.includes(name)) return undefined
+  if (!poweredOff.includes(name)) return undefined
 
   const recordedMachines = recordedSpecs.flatMap(({ machines }) => machines)
   if (!recordedMachines.some((other) => isSameMachine(other, machine))) return undefined
@@ -32,7 +32,7 @@ const findConnectionError = (
  * Returns a fleet for the checks and the plan before a change. Commands for a machine that was
  * unreachable or off when it was identified fail at once, because each would wait for its own
  * timeout. Other ports are still dialed: etcd can serve while SSH does not. Do not use this fleet
- * to decide that a machine is gone.
+ * to decide that a machine is permanently lost.
  */
 export const createFailFastFleet = (fleet: Fleet, identified: IdentifiedCluster): Fleet => ({
   ...fleet,

@@ -1,3 +1,5 @@
+// Lists the guards: pure functions that return reasons to refuse a change before its first step.
+
 import {
   refuseLeavingAdoptedCluster,
   unfinishedTakeover,
@@ -29,15 +31,12 @@ import {
 } from './guards/records.js'
 import type { IdentifiedCluster } from './identify.js'
 
-/**
- * A guard is a pure function that returns reasons to refuse a change. Each row pairs one with the
- * kinds of change that it applies to.
- */
+/** Each row pairs a guard with the kinds of change that it applies to. */
 type GuardTable<Guard> = readonly (readonly [guard: Guard, kinds: readonly Intent['kind'][]])[]
 
 /**
- * These run before the baseline. If one of them refuses, a plan would describe the wrong machines
- * or the wrong cluster.
+ * These run before the health checks. If one of them refuses, a plan would describe the wrong
+ * machines or the wrong cluster.
  */
 const identityGuards: GuardTable<(identified: IdentifiedCluster) => Problem[]> = [
   [refuseForeignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
@@ -56,6 +55,7 @@ const identityGuards: GuardTable<(identified: IdentifiedCluster) => Problem[]> =
   [refuseUnreachableNewHosts, ['apply']],
 ]
 
+/** These evaluate the plan against the baseline, the cluster's health before the change. */
 const planGuards: GuardTable<
   (baseline: Baseline, plan: Plan, permissions: Permissions) => Problem[]
 > = [

@@ -17,13 +17,16 @@ export interface IdentifiedCluster extends MachineOwners {
   providerName: Place
   /** Digests of the cluster's CA. Empty without keys on this computer. */
   caDigests: readonly string[]
+  /** The last completed change. */
   applied: ChangeRecord | undefined
+  /** A later change that was started and not completed. */
   intended: ChangeRecord | undefined
   /**
    * The spec of the running cluster, followed by the specs of unfinished changes. Empty if the
-   * cluster never served.
+   * cluster has never been in service.
    */
   files: readonly Cluster[]
+  /** The cluster's API has responded at least once, so users may depend on it. */
   served: boolean
   /** Present until all machines of an adopted kubeadm cluster are taken over. */
   takeover?: Takeover | undefined
@@ -52,7 +55,8 @@ export const identifyMachines = async (
     ...(intended?.cluster.machines ?? []),
   ]
 
-  // A lab machine with another address is a new machine with the same name.
+  // A lab machine with another address is a new machine with the same name, so it is not running
+  // yet.
   const mayRun = async (machine: MachineSpec): Promise<boolean> => {
     const isRecorded = recordedMachines.some((other) => isSameMachine(other, machine))
     if (provider.provisioner && !isRecorded) return false
@@ -62,8 +66,8 @@ export const identifyMachines = async (
 
   const names = cluster.machines.map(({ name }) => name)
   const mayBeRunning = await Promise.all(cluster.machines.map(mayRun))
-  const off = names.filter((_, i) => !mayBeRunning[i])
-  const poweredOn = names.filter((name) => !off.includes(name))
+  const poweredOff = names.filter((_, i) => !mayBeRunning[i])
+  const poweredOn = names.filter((name) => !poweredOff.includes(name))
   const responses = await queryOwners(fleet, poweredOn)
 
   const isAdopted = (name: string): boolean =>
@@ -72,7 +76,7 @@ export const identifyMachines = async (
     ) === true
 
   // The load balancers of an adopted cluster have no certificate that shows which cluster they
-  // belong to.
+  // belong to, so assume this one.
   const [caDigest] = caDigests
   const owners = new Map(responses.owners)
   for (const [name, owner] of responses.owners) {
@@ -91,12 +95,12 @@ export const identifyMachines = async (
     intended,
     files: recordedSpecs,
     served: existsSync(state.served),
-    off,
+    off: poweredOff,
   }
 }
 
 /** Lists the machines that are off or did not respond. */
-export const listUnreachableMachines = ({ off, connectionErrors }: IdentifiedCluster): string[] => [
-  ...off,
-  ...connectionErrors.keys(),
-]
+export const listUnreachableMachines = ({
+  off: poweredOff,
+  connectionErrors,
+}: IdentifiedCluster): string[] => [...poweredOff, ...connectionErrors.keys()]

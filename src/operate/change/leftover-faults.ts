@@ -20,7 +20,7 @@ export const recoverFromLeftoverFaults = async (
   options: CommandOptions,
 ): Promise<void> => {
   const [running] = identified.files
-  // A drill refuses to start instead.
+  // A new drill does not revert leftover faults: it refuses to start.
   if (!running || identified.intent.kind === 'drill') return
 
   const isMember = (machine: MachineSpec): boolean =>

@@ -1,3 +1,6 @@
+// Plans and step events for simple commands, such as `machine drain`, that list their steps
+// directly instead of expanding phases into a dependency graph.
+
 import type { Plan, Risk } from '../../model/plan.js'
 import { toPlannedStep } from '../../run/runner.js'
 import type { StepStatus } from '../../steps/step.js'
@@ -49,19 +52,19 @@ export const createSingleStepCommand = <Result, Options extends CommandOptions>(
 
   run: async (context, plan) => {
     const { emit } = context.options
-    const label = {
+    const eventFields = {
       step: step.id,
       title: step.title,
       ...(step.machine === undefined ? {} : { machine: step.machine }),
     }
 
     const startedMs = performance.now()
-    emit({ type: 'step.started', ...label })
+    emit({ type: 'step.started', ...eventFields })
 
     const result = await command.run(context, plan)
     emit({
       type: 'step.done',
-      ...label,
+      ...eventFields,
       ms: performance.now() - startedMs,
       changed: command.getOutcome(result).changed > 0,
     })

@@ -1,3 +1,6 @@
+// Two locks prevent concurrent changes of a cluster: a local one against other quorate processes on
+// this computer, and one on the hosts against operators on other computers.
+
 import { resolve } from 'node:path'
 import { processLockId } from '../../machine/process-lock.js'
 import { takeHostLock } from '../../run/host-lock.js'
@@ -19,7 +22,8 @@ export interface ClusterToLock {
 }
 
 /**
- * These commands may run on an observed cluster, because they leave it as it was or take it over.
+ * These commands may run on an observed cluster (one that quorate does not manage), because they
+ * leave it as it was or take it over.
  */
 const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
 
@@ -108,10 +112,10 @@ export const withHostsLock = async <T, O extends CommandOptions>(
 
   try {
     const hosts = listCoordinationHosts(cluster).map((host) => lockFleet.machine(host.name))
-    const computer = await processLockId(resolve(getLockPath(cluster.name, state.providerName)))
+    const localLockId = await processLockId(resolve(getLockPath(cluster.name, state.providerName)))
     const lock = await takeHostLock(hosts, {
       verb: commandName,
-      computer,
+      computer: localLockId,
       onLost: (reason) => lockLost.abort(reason),
     })
 
@@ -133,7 +137,10 @@ export const withHostsLock = async <T, O extends CommandOptions>(
   }
 }
 
-/** A drill also injects faults into the host cluster of a hosted control plane. */
+/**
+ * Lists the clusters that a drill must lock. It also injects faults into the cluster that runs a
+ * hosted control plane.
+ */
 export const includeHostCluster = ({
   cluster,
   state,
@@ -142,8 +149,8 @@ export const includeHostCluster = ({
   return [{ cluster, state }, ...(host ? [{ cluster: host, state }] : [])]
 }
 
-/** During a login, a host may have to wait for DNS or for its user directory. */
-const slowLoginMs = 30_000
+/** Long, because during an SSH login a host may have to wait for DNS or for its user directory. */
+const loginTimeoutMs = 30_000
 
 /**
  * Holds the local lock and the lock on the hosts for a whole command, so that no other operator can
@@ -166,7 +173,7 @@ export const withLocks = <Result, Options extends ChangeOptions>(
     const logins = logIn(
       target,
       AbortSignal.any([options.signal, loginController.signal]),
-      slowLoginMs,
+      loginTimeoutMs,
     )
 
     try {

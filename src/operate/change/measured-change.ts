@@ -12,7 +12,7 @@ import { toMeasuredCluster } from './measured-cluster.js'
 
 type MeasureOptions = Pick<MeasureDuringOptions, 'away'> & ProbeOptions
 
-const toClientFigures = (
+const toClientStats = (
   { probe, total, failed, longestMs }: ProbeResult,
   applications: readonly ApplicationFacts[],
 ): ClientStats => {
@@ -44,7 +44,7 @@ export const runMeasured = async <T>(
   })
 
   const clients = measurement.clientOutages.map((result) =>
-    toClientFigures(result, measurement.applications),
+    toClientStats(result, measurement.applications),
   )
   emit({
     type: 'note',
@@ -96,11 +96,11 @@ export const runMeasuredIfServing = async <T>(
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
 /** Adds up the figures of several changes, into one row for each kind of client. */
-export const sumClientFigures = (figures: readonly ClientStats[]): ClientStats[] => {
-  const clientNames = new Set(figures.map(({ name }) => name))
+export const sumClientFigures = (stats: readonly ClientStats[]): ClientStats[] => {
+  const clientNames = new Set(stats.map(({ name }) => name))
 
   return [...clientNames].map((name) => {
-    const rows = figures.filter((row) => row.name === name)
+    const rows = stats.filter((row) => row.name === name)
     const causes = [...new Set(rows.flatMap((row) => row.causes ?? []))]
 
     return {

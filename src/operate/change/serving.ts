@@ -1,3 +1,8 @@
+// Observes what decides the order of a rollout: which machines are already unhealthy, which have
+// the etcd leader or the virtual IP, and how the Kubernetes version and the API endpoint change.
+// `applied` is the cluster after its last completed change, and `desired` the cluster after this
+// one.
+
 import type { Clock } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
@@ -56,7 +61,7 @@ const isEndpointUnchanged = (applied: Cluster, desired: Cluster): boolean => {
 }
 
 /** Finds the machines of the running cluster that gain or lose an etcd member. */
-const findMovedMembers = (applied: Cluster | undefined, desired: Cluster): string[] => {
+const findEtcdRoleChanges = (applied: Cluster | undefined, desired: Cluster): string[] => {
   const changesEtcdRole = (machine: MachineSpec): boolean => {
     const previous = applied?.machines.find((candidate) => isSameMachine(candidate, machine))
     if (!previous) return false
@@ -74,24 +79,24 @@ const removesEndpoint = (applied: Cluster | undefined, desired: Cluster): boolea
   )
 
 /** Number of minor versions by which a change raises a kubelet. */
-const countMinorSteps = (kubeletVersion: string, desired: string): number =>
+const getMinorVersionDelta = (kubeletVersion: string, desired: string): number =>
   parseVersion(desired).minor - parseVersion(kubeletVersion || desired).minor
 
 /**
  * Whether nodes change before the machines that provide the API. A kubelet must not be newer than
- * an API server. If that does not decide, nodes stop using an address before the balancers remove
- * it.
+ * an API server, so nodes go first in a downgrade and last in an upgrade. Otherwise they go first
+ * if an API address is removed, to stop using it in time.
  */
 export const shouldChangeNodesFirst = (
   kubeletVersions: readonly string[],
   desired: string,
   removesAddress: boolean,
 ): boolean => {
-  const steps = kubeletVersions.map((version) => countMinorSteps(version, desired))
-  const isDowngrade = steps.some((step) => step < 0)
+  const deltas = kubeletVersions.map((version) => getMinorVersionDelta(version, desired))
+  const isDowngrade = deltas.some((delta) => delta < 0)
   if (isDowngrade) return true
 
-  const isUpgrade = steps.some((step) => step > 0)
+  const isUpgrade = deltas.some((delta) => delta > 0)
   return removesAddress && !isUpgrade
 }
 
@@ -103,7 +108,7 @@ export const mayRepairNode = (
   { roles }: MachineSpec,
   kubeletVersion: string,
   desired: string,
-): boolean => roles.includes('control-plane') || countMinorSteps(kubeletVersion, desired) <= 0
+): boolean => roles.includes('control-plane') || getMinorVersionDelta(kubeletVersion, desired) <= 0
 
 /**
  * Lasts longer than an etcd election. A machine that misses one request, or briefly has no leader,
@@ -120,7 +125,7 @@ export const observeApi = async (
   machines: ReadonlySet<string>,
   clock?: Clock,
 ): Promise<{ impaired: Set<string>; leads: Set<string> }> => {
-  const impaired = new Set<string>()
+  const unhealthyMachines = new Set<string>()
   const leaders = new Set<string>()
   const callOptions = { deadlineMs: queryTimeoutMs }
   const retry = <T>(poll: () => Promise<T | undefined>): Promise<T | undefined> =>
@@ -130,7 +135,7 @@ export const observeApi = async (
     if (!machines.has(machine)) return
 
     const isReady = await retry(async () => (await client.readyz(callOptions)).ready || undefined)
-    if (!isReady) impaired.add(machine)
+    if (!isReady) unhealthyMachines.add(machine)
   })
 
   const etcdQueries = etcd.map(async ({ machine, client }) => {
@@ -142,13 +147,13 @@ export const observeApi = async (
       return hasLeader ? response : undefined
     })
 
-    if (!status) impaired.add(machine)
+    if (!status) unhealthyMachines.add(machine)
     else if (status.leaderId === status.memberId) leaders.add(machine)
   })
 
   await Promise.all([...apiServerQueries, ...etcdQueries])
 
-  return { impaired, leads: leaders }
+  return { impaired: unhealthyMachines, leads: leaders }
 }
 
 const findVirtualIpHolders = async (
@@ -216,17 +221,14 @@ const isEndpointNew = (
 ): boolean => {
   if (!applied) return true
 
-  // An adopted node gets its local proxy only when its turn comes.
+  // In a takeover from kubeadm, a node has no local proxy until the rollout reaches it.
   if (cluster.balancer === 'node-local' && ctx.adopted?.machines.size) return true
   if (!isEndpointUnchanged(applied, cluster)) return true
 
   return unfinishedSpecs.some(({ balancer }) => balancer !== cluster.balancer)
 }
 
-/**
- * Collects what decides the order of a rollout: which of the interrupted machines serve, which have
- * the etcd leader or the virtual IP, and how the version and the endpoint change.
- */
+/** Collects the input of `planRollout`, for a change that interrupts the given machines. */
 export const observeServingState = async (
   session: Session,
   interrupted: ReadonlySet<string>,
@@ -252,7 +254,7 @@ export const observeServingState = async (
   ])
 
   // The node of a machine that moves to a new host serves now, but comes back only after the API
-  // servers have their new version.
+  // servers have their new version. So the gates must not wait for the pod checks.
   const versionChange = detectVersionChange({ cluster, applied, intended })
   const skipsPodChecks = versionChange && movesMachineToNewHost(applied?.cluster, cluster)
   const direction = versionChange?.back ? 'downgrade' : 'upgrade'
@@ -268,6 +270,6 @@ export const observeServingState = async (
     ),
     ...(versionChange ? { versionChange: direction } : {}),
     replacesEndpoint: isEndpointNew(session, applied?.cluster, listUnfinishedSpecs(intended)),
-    movedMembers: findMovedMembers(applied?.cluster, cluster),
+    movedMembers: findEtcdRoleChanges(applied?.cluster, cluster),
   }
 }

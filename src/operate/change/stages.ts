@@ -1,3 +1,6 @@
+// Emits progress events and measures durations for stages: the titled groups of steps that the user
+// sees, such as "Load balancers".
+
 import type { Emit, EventBody } from '../../model/event.js'
 
 export interface StageTime {

@@ -1,3 +1,7 @@
+// Decides which existing failures a change tolerates. It must leave the cluster no worse than its
+// baseline (the health before the change), but does not have to repair everything. Without this,
+// the health gates between batches of machines would wait for unrelated failures.
+
 import { listRequiredChecks } from '../../check/registry.js'
 import type { CheckResult } from '../../model/check.js'
 import type { ToleratedFailures } from '../../model/tolerated-failures.js'
@@ -25,27 +29,29 @@ export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
  * Applying the file repairs what it can, so it tolerates only failures that the user must repair.
  */
 const findToleratedByApply = (baseline: Baseline): ToleratedFailures => {
-  const { cluster, absent } = baseline
+  const { cluster, absent: unreachableWorkers } = baseline
   const userRepairedIds = listRequiredChecks(cluster)
     .filter((check) => check.needsManualRepair(cluster))
     .map(({ id }) => id)
   const failures = listFailedChecks(baseline).filter(({ id }) => userRepairedIds.includes(id))
 
-  return { workers: absent, failedChecks: groupMachinesByCheck(failures) }
+  return { workers: unreachableWorkers, failedChecks: groupMachinesByCheck(failures) }
 }
 
-const listDownMachines = (baseline: Baseline): string[] => {
-  const { cluster, owners, drainedNodes = [] } = baseline
+/** Lists the machines that are unreachable or drained, or on which a core component fails. */
+const listUnhealthyMachines = (baseline: Baseline): string[] => {
+  const { cluster, owners: machineReports, drainedNodes = [] } = baseline
   const checkIds = [
     'nodes/ready',
     ...clusterFunctions.flatMap((clusterFunction) => clusterFunction.checkIds),
   ]
 
-  // Kubernetes takes some time to report a node whose kubelet has stopped.
+  // Kubernetes takes some time to report a node whose kubelet has stopped, so also use the kubelet
+  // state that each machine reported over SSH.
   const workersWithoutKubelet = cluster.machines
     .filter(isWorkerOnly)
     .map(({ name }) => name)
-    .filter((name) => owners.get(name)?.kubeletRuns === false)
+    .filter((name) => machineReports.get(name)?.kubeletRuns === false)
 
   return [...listImpairedMachines(baseline, checkIds), ...workersWithoutKubelet, ...drainedNodes]
 }
@@ -56,14 +62,14 @@ const listDownMachines = (baseline: Baseline): string[] => {
  * machines.
  */
 const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
-  const { cluster, intent, absent } = baseline
+  const { cluster, intent, absent: unreachableWorkers } = baseline
   const changedMachines =
     intent.stoppedMachines ?? intent.machines ?? cluster.machines.map(({ name }) => name)
   const repairableMachines = intent.canRepair ? changedMachines : []
 
-  const downMachines = listDownMachines(baseline)
-  const machinesToRepair = downMachines.filter(
-    (name) => !absent.includes(name) && repairableMachines.includes(name),
+  const unhealthyMachines = listUnhealthyMachines(baseline)
+  const machinesToRepair = unhealthyMachines.filter(
+    (name) => !unreachableWorkers.includes(name) && repairableMachines.includes(name),
   )
   const essentialCheckIds = repairableMachines
     .flatMap((name) => findFunctionsLostWithout(baseline, name))
@@ -79,10 +85,10 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
   const ignoredWorkers = cluster.machines
     .filter(isWorkerOnly)
     .map(({ name }) => name)
-    .filter((name) => downMachines.includes(name) && !machinesToRepair.includes(name))
+    .filter((name) => unhealthyMachines.includes(name) && !machinesToRepair.includes(name))
 
   return {
-    workers: [...new Set([...absent, ...ignoredWorkers])],
+    workers: [...new Set([...unreachableWorkers, ...ignoredWorkers])],
     failedChecks: groupMachinesByCheck(
       listFailedChecks(baseline).filter(isTolerated),
       machinesToRepair,
@@ -90,10 +96,7 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
   }
 }
 
-/**
- * Selects the baseline failures that the gates of a change tolerate. A change must leave the
- * cluster no worse than before, but does not have to repair everything.
- */
+/** Returns the workers that the gates ignore, and the checks that may keep failing. */
 export const findToleratedFailures = (baseline: Baseline): ToleratedFailures =>
   baseline.intent.kind === 'maintenance'
     ? findToleratedByMaintenance(baseline)

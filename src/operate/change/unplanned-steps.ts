@@ -4,7 +4,10 @@ import { problem } from '../../model/problem.js'
 import { mayRun } from '../../plan/consequences.js'
 import type { Step, StepStatus } from '../../steps/step.js'
 
-/** A server that is briefly slow can make a completed step look pending. */
+/**
+ * A server that is briefly slow can make a completed step look pending, so retry before blocking
+ * it.
+ */
 const defaultRetryOptions: RetryOptions = { everyMs: 1000, withinMs: 3000 }
 
 /**

@@ -10,13 +10,15 @@ import {
 
 interface ClusterWithRecords {
   cluster: Cluster
+  /** The last completed change. */
   applied: ChangeRecord | undefined
+  /** A later change that was started and not completed. */
   intended: ChangeRecord | undefined
 }
 
 /**
  * Compares the Kubernetes version in the file with the previous one. Undefined if they are the
- * same. `back` marks a downgrade.
+ * same. `back` marks a downgrade, and `continues` an interrupted version change that is resumed.
  */
 export const detectVersionChange = ({
   cluster,

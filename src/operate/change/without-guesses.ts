@@ -7,8 +7,8 @@ import { readRunningSpec } from '../state/applied.js'
 const reason = 'not known until the machine responds'
 
 /**
- * Removes guesses about machines of the running cluster that do not respond. Their files, binaries
- * and data are probably still there, so a plan must not report them as missing.
+ * Marks planned steps as "not known" on machines of the running cluster that do not respond. Their
+ * files, binaries and data are probably still there, so a plan must not report them as missing.
  */
 export const withoutGuesses = async (
   { cluster, state, ctx }: Session,
@@ -26,6 +26,7 @@ export const withoutGuesses = async (
     members.filter((_, i) => !isReachable[i]).map(({ name }) => name),
   )
 
+  // Steps that start or reach a machine do not depend on what it contains, so their status is real.
   const isGuess = ({ id, stage, machine, state }: PlannedStep): boolean =>
     unreachableNames.has(machine ?? '') &&
     state !== 'done' &&

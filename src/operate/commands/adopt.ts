@@ -1,3 +1,7 @@
+// `quorate adopt` lets this computer operate a cluster that was built elsewhere. It copies the keys
+// and change records from a control plane: `applied` is the last completed change, and `intended`
+// an unfinished one.
+
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
@@ -139,7 +143,8 @@ export const adoptFrom = async (
     withEtcdFiles({ ...cluster, machines: withSshAccess(cluster.machines, ssh) }, state)
 
   const cluster = withLocalAccess(latest.cluster)
-  // If a change has several parts, its file describes the last one.
+  // In a change with several rounds, `cluster` can be an intermediate spec. Write the final one,
+  // `goal`, to the cluster file.
   const desired = withLocalAccess(latest.goal ?? latest.cluster)
 
   const importState = async (): Promise<AdoptResult> => {
@@ -161,11 +166,11 @@ export const adoptFrom = async (
     }
 
     // If the first build was interrupted before an API server responded, the etcd members still
-    // have to bootstrap together.
-    const hasServed =
+    // have to bootstrap together, so the cluster must not be marked as in service.
+    const isInService =
       applied ||
       (await withSession(createTarget(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
-    if (hasServed) await replaceFile(state.served, `${latest.at}\n`)
+    if (isInService) await replaceFile(state.served, `${latest.at}\n`)
 
     const file = findUnusedPath(cluster.name)
     const adoptedCluster = await saveNetworkManifest(desired)

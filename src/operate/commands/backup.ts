@@ -1,3 +1,5 @@
+// The commands that create, list and verify backups.
+
 import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
 import { openBackupLocation, splitBackupPath } from '../../backup/location.js'
 import {
@@ -88,8 +90,8 @@ export const listBackups = async (from: string): Promise<BackupRow[]> => {
 
 /** Reads a complete backup and verifies the digest of every file. */
 export const verifyBackup = async (backup: string, keys: BackupKeys): Promise<Manifest> => {
-  const { place, name } = splitBackupPath(backup)
-  const { isRaw, content } = await detectRawSnapshot(place.read(name))
+  const { place: location, name } = splitBackupPath(backup)
+  const { isRaw, content } = await detectRawSnapshot(location.read(name))
   try {
     if (isRaw) throw problemError('snapshot-is-no-backup', { name: backup })
 

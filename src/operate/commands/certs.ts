@@ -1,3 +1,5 @@
+// The commands that list and renew a cluster's certificates.
+
 import { X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/describe-error.js'
 import { lifetimes } from '../../config/lifetimes.js'

@@ -1,3 +1,6 @@
+// `quorate doctor` finds misconfigurations in local configuration files, or in a running cluster
+// that it reads over SSH or the Kubernetes API.
+
 import { resolve } from 'node:path'
 import type { CommonLogin } from '../../discover/logins.js'
 import { findRules } from '../../doctor/analyzers.js'

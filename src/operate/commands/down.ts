@@ -29,8 +29,8 @@ export const down = async (
   }
 
   const remove = async (): Promise<string[]> => {
-    // The host cluster may contain objects of this cluster. They can be removed only while the lab
-    // exists, which is removed last, so this also works after a kill.
+    // A hosted control plane has objects in its host cluster. Removing them needs the lab, so
+    // remove the lab last: a killed command can then be run again.
     if (labExists(name)) await removeHosted(name, options.emit)
     return removeLab(name, getStateRoot())
   }

@@ -20,9 +20,10 @@ const presenceChecks = [
 ]
 
 /**
- * Rediscovers an observed cluster before a drill, because the user may have changed its
+ * Rediscovers an observed (unmanaged) cluster before a drill, because the user may have changed its
  * configuration, and stores the result. An unhealthy cluster keeps its stored record. Does not
- * connect to a cluster that quorate manages.
+ * connect to a cluster that quorate manages. `now` in the result lists the nodes that currently run
+ * DNS.
  */
 export const discoverForDrill = async (
   target: Target,
@@ -30,21 +31,21 @@ export const discoverForDrill = async (
 ): Promise<{ target: Target; now: HostsState }> => {
   if (!target.cluster.observed) return { target, now: {} }
 
-  const hosts = createTarget(target.cluster, 'hosts')
-  const { isHealthy, dns } = await withSession(hosts, options, async (session) => {
+  const hostsTarget = createTarget(target.cluster, 'hosts')
+  const { isHealthy, dns: dnsNodes } = await withSession(hostsTarget, options, async (session) => {
     await logIn(session, session.ctx.signal)
     const results = await checkUntilStable({
       ...(await getObserveOptions(session)),
       only: presenceChecks,
     })
-    const dns = session.connections
+    const dnsNodes = session.connections
       ? await listDnsNodes(session.connections.anyServer).catch(fallBackTo([]))
       : []
 
-    return { isHealthy: results.every(({ verdict }) => verdict === 'True'), dns }
+    return { isHealthy: results.every(({ verdict }) => verdict === 'True'), dns: dnsNodes }
   })
 
   // Failed checks do not narrow the plan: a failure may be over when the drill starts, and the
   // drill must not do more than the plan has shown.
-  return { target: isHealthy ? await rediscover(target, options) : target, now: { dns } }
+  return { target: isHealthy ? await rediscover(target, options) : target, now: { dns: dnsNodes } }
 }

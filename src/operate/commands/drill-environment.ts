@@ -1,3 +1,6 @@
+// Connects the drill runner (src/drill) to a running cluster, by implementing `DrillEnvironment`:
+// health checks, fault injection, client measurements and the final consistency checks.
+
 import { readFile } from 'node:fs/promises'
 import { cpus, release, totalmem } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
@@ -34,10 +37,10 @@ const checkIntervalMs = 1000
 
 const namespaceRemovalTimeoutMs = 60_000
 
-const readComputerFacts = async (lab: boolean): Promise<ComputerFacts> => {
+const readComputerFacts = async (isLab: boolean): Promise<ComputerFacts> => {
   const osRelease = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
   return {
-    lab,
+    lab: isLab,
     cpus: cpus().length,
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
     memoryBytes: totalmem(),
@@ -101,10 +104,7 @@ const revertOpenFaults = async (
   return faults.map((fault) => ({ what: `${fault.machine}: ${fault.what}`, ok: fault.ok }))
 }
 
-/**
- * Connects the drill runner to a running cluster: its checks, fault injection, measurement and
- * final consistency checks. Throws cluster-not-built if this computer has no keys for it.
- */
+/** Throws cluster-not-built if this computer has no keys for the cluster. */
 export const buildDrillEnvironment = async (
   session: Session,
   provider: Provider,
@@ -120,8 +120,8 @@ export const buildDrillEnvironment = async (
   )
   const { connections } = measurementTarget
 
-  const run = generateRunId()
-  const namespace = getDrillNamespace(run)
+  const runId = generateRunId()
+  const namespace = getDrillNamespace(runId)
   const { kernels, ...missingTools } = await inspectMachines(scope)
   const dns = await trackDnsPlacement(session.ctx, () => listDnsNodes(connections.anyServer))
 
@@ -131,7 +131,7 @@ export const buildDrillEnvironment = async (
   })
 
   const measure: DrillEnvironment['measure'] = async (sink, signal) => {
-    const measurement = await startMeasurement(measurementTarget, run, sink, signal)
+    const measurement = await startMeasurement(measurementTarget, runId, sink, signal)
 
     const stop = async (): Promise<void> => {
       await measurement.stop()

@@ -1,3 +1,6 @@
+// The commands for drills, which inject faults into a cluster and measure the effect on clients:
+// run a drill, list its faults, revert leftover faults (`heal`), and evaluate a stored run again.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -101,7 +104,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const scope = getTargetScope(target)
 
   requireConfirmation(provider.isLocal, cluster.name, options.confirm)
-  const against =
+  const comparisonRun =
     options.compare === undefined ? undefined : await readComparisonRun(options.compare, now)
   const directory = resolve(options.out ?? getNewRunDirectory(target))
   provider.prioritiseMeasurement()
@@ -126,7 +129,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
         command: formatDrillCommand(target, options),
         seed: options.seed ?? now % 1_000_000,
         ...(options.force ? { force: true } : {}),
-        ...(against ? { against } : {}),
+        ...(comparisonRun ? { against: comparisonRun } : {}),
         emit,
         signal,
       })
@@ -162,7 +165,7 @@ const getTargetScope = (target: Target): DrillScope => {
   )
 }
 
-/** Two runs in one directory would be evaluated as one. */
+/** Refuses a directory that already has a run, because both would be evaluated as one. */
 const requireUnusedDirectory = async (directory: string): Promise<void> => {
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const existingRun = await readFile(join(directory, 'run.json'), 'utf8').catch(

@@ -1,3 +1,6 @@
+// Edits the user's cluster file for commands such as `machine add`. The edit is validated in memory
+// and saved separately, so that a refused change leaves the file untouched.
+
 import { readFile, realpath, stat } from 'node:fs/promises'
 import { fillFile } from '../../base/atomic-file.js'
 import { fallBackTo } from '../../base/trace.js'
@@ -69,7 +72,7 @@ export const editClusterFile = async (
   let isSaved = editedText === originalText
 
   const save = async (): Promise<void> => {
-    // A change with several parts calls this once for each part.
+    // A change calls this once per round, and only the first call must write.
     if (isSaved) return
 
     const currentText = await readText(file)

@@ -1,3 +1,6 @@
+// `quorate machine add`, `remove` and `replace`. Each `prepare` function edits the cluster file in
+// memory, and `applyMachineChange` saves and applies the result.
+
 import { formatAddress, getPrefixLength, parseAddress } from '../../base/ipv4.js'
 import { fallBackTo } from '../../base/trace.js'
 import {
@@ -50,6 +53,7 @@ export interface AddRequest {
 
 /** A prepared change to a cluster's machines. Nothing has changed yet, not even the file. */
 export interface MachineChange {
+  /** The command name, such as `machine add`. */
   verb: string
   intent: Pick<Intent, 'file' | 'machines' | 'leaving'>
   /** The cluster after the change. */
@@ -102,8 +106,13 @@ const findFreeAddress = (
     machines.findLast((machine) => hasSameRoles(machine, roles)) ?? machines.at(-1)
   const lastAddress = parseAddress(lastMachine?.address ?? '') ?? 0
   const subnetStart = lastAddress - (lastAddress % subnetSize)
-  const candidates = Array.from({ length: subnetSize - 4 }, (_, i) =>
-    formatAddress(subnetStart + 1 + ((lastAddress - subnetStart + i) % (subnetSize - 3))),
+
+  // Without the network address and the last two. The search wraps around within this range.
+  const usableCount = subnetSize - 3
+  const firstUsable = subnetStart + 1
+  const nextIndex = lastAddress - subnetStart
+  const candidates = Array.from({ length: usableCount - 1 }, (_, i) =>
+    formatAddress(firstUsable + ((nextIndex + i) % usableCount)),
   )
 
   return candidates.find((candidate) => !usedAddresses.has(candidate)) ?? ''
@@ -182,7 +191,8 @@ export const prepareRemove = async (
   const nameList = names.join(' ')
   const currentCluster = await loadClusterOrDefault(file, () => {})
 
-  // A previous command may have removed the machine from the file, but not yet from the cluster.
+  // A previous command may have removed the machine from the file, but not yet from the cluster, so
+  // accept those names too.
   const previous = await findPreviousMachines(
     createTarget(currentCluster, chooseProviderName(currentCluster)),
   )
@@ -266,7 +276,8 @@ export const prepareMove = async (
       })
     }
 
-    // The new host has none of the binaries that the previous host kept in a takeover.
+    // `keep` names binaries that the previous host retained from kubeadm. The new host has none of
+    // them, so remove the field.
     const baseText = isMoved ? withoutMachineKeep(text, [name]) : text
     return moveMachine(baseText, name, address, ipv6Address)
   }
@@ -297,8 +308,12 @@ export const prepareReplace = async (
   name: string,
 ): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
-  const { keep } = getMachineByName(target.cluster.machines, name)
-  if (keep && file !== undefined && (await isFileMissing(target, name, keep.kubelet))) {
+  const { keep: keptBinaries } = getMachineByName(target.cluster.machines, name)
+  if (
+    keptBinaries &&
+    file !== undefined &&
+    (await isFileMissing(target, name, keptBinaries.kubelet))
+  ) {
     const editedFile = await editClusterFile(file, (text) => withoutMachineKeep(text, [name]))
     return {
       ...toMachineChange('machine replace', file, [], editedFile),
@@ -317,12 +332,12 @@ export const prepareReplace = async (
 }
 
 const toMachineChange = (
-  verb: string,
+  commandName: string,
   file: string,
   leaving: readonly string[],
   { cluster, inFile, save }: EditedFile,
 ): MachineChange => ({
-  verb,
+  verb: commandName,
   intent: { file, leaving },
   target: createTarget(cluster, chooseProviderName(cluster)),
   inFile,
@@ -331,11 +346,11 @@ const toMachineChange = (
 
 /** Changes the cluster and measures the outage for clients. */
 export const applyMachineChange = (
-  { verb, intent, target, inFile, save, dataLost = [] }: MachineChange,
+  { verb: commandName, intent, target, inFile, save, dataLost = [] }: MachineChange,
   options: ApplyOptions,
 ): Promise<ApplyResult> =>
   runChange(
-    buildApplyCommand(verb, intent, { inFile, dataLost, measure: true, onAccepted: save }),
+    buildApplyCommand(commandName, intent, { inFile, dataLost, measure: true, onAccepted: save }),
     target,
     options,
   )

@@ -1,3 +1,5 @@
+// The `quorate etcd` subcommands. `file` is a cluster file or a cluster name.
+
 import { resolve } from 'node:path'
 import { fallBackTo } from '../../base/trace.js'
 import type { EtcdStatus } from '../../client/etcd.js'
@@ -47,6 +49,7 @@ export interface MemberEntry {
   id: string
   /** Learners have no vote. */
   votes: boolean
+  /** Whether the cluster file lists the member's machine. */
   inFile: boolean
   peerUrls: string[]
   clientUrls: string[]
@@ -58,7 +61,7 @@ const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
   return list
 }
 
-/** A member that has never started has no name. */
+/** A member that has never started has no name, so its peer URL or ID is shown. */
 const getMemberName = ({ name, peerUrls: [url], id }: EtcdMemberFacts): string => name || url || id
 
 /** etcd's own member list. Throws etcd-quorum-missing if no majority responds. */

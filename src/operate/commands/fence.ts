@@ -1,3 +1,6 @@
+// `quorate machine fence` declares a machine dead, so that its pods and volumes can move to other
+// nodes. The machine must be powered off.
+
 import type { ReleasedWorkloads } from '../../drain/fence.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { fence } from '../../steps/fence.js'

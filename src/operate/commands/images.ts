@@ -1,3 +1,6 @@
+// Lists the container images that were added with `quorate image load`, and prunes the local image
+// cache.
+
 import { fallBackTo } from '../../base/trace.js'
 import { imageCacheDirectory, pruneImageCache } from '../../image/cache.js'
 import { type LoadedImage, readLoadedImages } from '../../image/loaded.js'

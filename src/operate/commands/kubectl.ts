@@ -1,3 +1,5 @@
+// The commands that give the user direct access to a cluster: `kubeconfig`, `ssh` and `kubectl`.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -57,7 +59,8 @@ export const ssh = async (
     signal,
   )
 
-  // ssh exits with 255 if it has no connection. The command on the machine can do so, too.
+  // ssh exits with 255 if it has no connection. The command on the machine can do so too, so test
+  // the connection to tell them apart.
   if (status === 255 && !signal?.aborted) await requireReachable(machine)
   return status
 }
@@ -119,6 +122,7 @@ const runInteractive = async (
 
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null]
+    // Like a shell, report death by a signal as 128 plus the signal number.
     return code ?? 128 + (signal ? constants.signals[signal] : 0)
   } finally {
     abortSignal?.removeEventListener('abort', terminate)

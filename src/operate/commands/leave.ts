@@ -1,3 +1,6 @@
+// `quorate leave` uninstalls a whole cluster from existing hosts. A host's owner is the cluster
+// that it belongs to, identified by the digest of that cluster's CA.
+
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { discardError } from '../../base/trace.js'
@@ -145,11 +148,11 @@ const observeHost = async (
   fleet: Target['fleet'],
   name: string,
   caDigests: readonly string[],
-  goneHosts: readonly string[],
+  lostHosts: readonly string[],
 ): Promise<StepStatus> => {
   const machine = fleet.machine(name)
   const owner = await readMachineOwner(machine).catch((error: unknown) => {
-    if (!goneHosts.includes(name)) throw error
+    if (!lostHosts.includes(name)) throw error
     discardError(error)
   })
   if (!owner) return { state: 'done' }
@@ -173,7 +176,7 @@ const observeHost = async (
 const buildRemovalTree = (
   { cluster, fleet, state }: Target,
   caDigests: readonly string[],
-  goneHosts: readonly string[],
+  lostHosts: readonly string[],
 ): StepTree => ({
   stages: removalStages,
   work: {
@@ -189,7 +192,7 @@ const buildRemovalTree = (
         }),
     },
     'removal/host': {
-      observe: (_, name) => observeHost(fleet, name, caDigests, goneHosts),
+      observe: (_, name) => observeHost(fleet, name, caDigests, lostHosts),
       run: async (_, name) => removeCluster(fleet.machine(name), caDigests),
     },
     'removal/keys': {
@@ -230,17 +233,17 @@ export interface LeaveOptions extends ChangeOptions {
  */
 export const leave = async (
   file: string,
-  { confirm, gone: goneHosts = [], ...options }: LeaveOptions,
+  { confirm, gone: lostHosts = [], ...options }: LeaveOptions,
 ): Promise<LeaveResult> => {
   const startedMs = performance.now()
   const target = await findRemovalTarget(file, options)
   const { cluster } = target
-  for (const name of goneHosts) getMachineByName(cluster.machines, name)
+  for (const name of lostHosts) getMachineByName(cluster.machines, name)
 
   const validateAndBuildTree = async (context: ChangeContext): Promise<StepTree> => {
     const caDigests = await requireCAs(target)
     await requireNoHostedClusters(await context.session())
-    return buildRemovalTree(target, caDigests, goneHosts)
+    return buildRemovalTree(target, caDigests, lostHosts)
   }
 
   let tree: Promise<StepTree> | undefined

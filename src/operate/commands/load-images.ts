@@ -1,3 +1,6 @@
+// `quorate image load` and `image remove` put the user's container images on every node without a
+// registry. The images are also stored in the local state, so that other nodes can get them later.
+
 import { join } from 'node:path'
 import { groupBy } from '../../base/group-by.js'
 import { fallBackTo } from '../../base/trace.js'
@@ -56,21 +59,21 @@ export interface RemoveOptions extends ChangeOptions {
 /** Runs `work` and emits step events for it. `work` returns whether it changed anything. */
 const runAsStep = async (
   emit: Emit,
-  label: { step: string; title: string; machine?: string },
+  eventFields: { step: string; title: string; machine?: string },
   work: () => Promise<boolean>,
 ): Promise<boolean> => {
   const startedMs = performance.now()
-  emit({ type: 'step.started', ...label })
+  emit({ type: 'step.started', ...eventFields })
   try {
     const changed = await work()
-    emit({ type: 'step.done', ...label, ms: performance.now() - startedMs, changed })
+    emit({ type: 'step.done', ...eventFields, ms: performance.now() - startedMs, changed })
     return changed
   } catch (error) {
     emit({
       type: 'step.failed',
-      ...label,
+      ...eventFields,
       ms: performance.now() - startedMs,
-      problem: asProblem(error, label.machine),
+      problem: asProblem(error, eventFields.machine),
     })
 
     throw error
@@ -152,13 +155,13 @@ const reconcileNodes = async (
 
 /** Changes the local image list and then the nodes, under the cluster lock. */
 const changeImages = async (
-  verb: string,
+  commandName: string,
   target: Target,
   options: ChangeOptions,
   changeList: (runningTarget: Target | undefined, options: ChangeOptions) => Promise<LoadedImage[]>,
 ): Promise<ImageChange> => {
   const runningTarget = await findBuiltTarget(target)
-  const isRemoval = verb === 'image remove'
+  const isRemoval = commandName === 'image remove'
 
   const work = async (lockedOptions: ChangeOptions): Promise<ImageChange> => {
     const images = (await changeList(runningTarget, lockedOptions)).map(withoutParts)
@@ -191,7 +194,7 @@ const changeImages = async (
   if (runningTarget) {
     return runChange(
       {
-        verb,
+        verb: commandName,
         intent: { kind: 'operation' },
         plan: async () => plan,
         run: (context) => work(context.options),
@@ -205,13 +208,13 @@ const changeImages = async (
   // Without a cluster, only the list on this computer changes.
   if (options.dryRun) throw new DryRun(plan)
 
-  return withLocalLocks(verb, [target], options, () => work(options), getOutcome)
+  return withLocalLocks(commandName, [target], options, () => work(options), getOutcome)
 }
 
-/** The names of the cluster's own images, in every pinned version. */
+/** The names of the cluster's own images, for every Kubernetes version that this release lists. */
 const listSystemImages = async (): Promise<Set<string>> => {
-  const pins = await Promise.all(knownVersions.map((version) => readPins(version)))
-  return new Set(pins.flatMap(({ images }) => images).map((image) => image.reference))
+  const pinnedArtifacts = await Promise.all(knownVersions.map((version) => readPins(version)))
+  return new Set(pinnedArtifacts.flatMap(({ images }) => images).map((image) => image.reference))
 }
 
 /**
@@ -223,6 +226,7 @@ const withoutSystemImages = async (
   emit: Emit,
 ): Promise<NamedImage[]> => {
   const systemNames = await listSystemImages()
+  // Also protect these images when they are tagged with any other supported Kubernetes version.
   for (const { name } of images) {
     const [, image, tag = ''] = /^(.*):([^:]+)$/.exec(name) ?? []
     if (isSupported(tag) && systemNames.has(`${image}:${knownVersions[0]}`)) systemNames.add(name)
@@ -266,11 +270,12 @@ const parseImageName = (reference: string, command: string): string => {
 }
 
 /**
- * Reads all sources into `scratch`. If two contain an image of the same name, the later one wins.
+ * Reads all sources into `scratchDir`. If two contain an image of the same name, the later one
+ * wins.
  */
 const readSources = async (
   sources: readonly string[],
-  scratch: string,
+  scratchDir: string,
   platforms: string[],
   { name, emit, signal }: Pick<LoadOptions, 'name' | 'emit' | 'signal'>,
 ): Promise<NamedImage[]> => {
@@ -289,7 +294,7 @@ const readSources = async (
     emit({ type: 'step.started', step, title })
 
     const readOptions = { name, emit, signal, onProgress, onMissing }
-    const images = await readImagesForPlatforms(source, scratch, platforms, readOptions)
+    const images = await readImagesForPlatforms(source, scratchDir, platforms, readOptions)
     for (const [imageName, variants] of groupBy(images, (image) => image.name)) {
       variantsByName.set(imageName, variants)
     }
@@ -320,7 +325,7 @@ export const loadImages = async (
   }
 
   const target = await findRunningTarget(file, options.emit)
-  // A cluster that the user names can get its images before it is built.
+  // The cluster must be running, unless the user names one that is not built yet.
   if (file === undefined || (await findBuiltTarget(target))) {
     await requireRunning(target, 'image load --file NAME ARCHIVE')
   }
@@ -329,11 +334,11 @@ export const loadImages = async (
   return changeImages('image load', target, options, (_, { emit, signal }) =>
     // The scratch directory is outside the cluster's state directory, so that an unreadable source
     // does not create the latter.
-    withScratchDirectory(join(getStateRoot(), 'loading'), async (scratch) => {
+    withScratchDirectory(join(getStateRoot(), 'loading'), async (scratchDir) => {
       const platforms = await listNodePlatforms(target)
-      const images = await readSources(sources, scratch, platforms, { name, emit, signal })
+      const images = await readSources(sources, scratchDir, platforms, { name, emit, signal })
 
-      return addLoadedImages(directory, scratch, await withoutSystemImages(images, emit))
+      return addLoadedImages(directory, scratchDir, await withoutSystemImages(images, emit))
     }),
   )
 }

@@ -1,3 +1,7 @@
+// `quorate adopt --observe` registers a kubeadm cluster as an "observed" cluster: quorate can
+// check, back up and drill it, but does not manage it. A `Discovery` is its machines and
+// configuration, as read over SSH and the API.
+
 import { existsSync } from 'node:fs'
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -122,10 +126,14 @@ const readAdminCredentials = async (
   return { api: tls, ...(etcd ? { etcd } : {}) }
 }
 
-/** A CA that was issued again, or is being replaced, still identifies its cluster. */
-const isSameCluster = (...pair: [Credentials, Credentials]): boolean => {
-  const [a = [], b = []] = pair.map(({ api }) => splitPemBlocks(api.ca, 'CERTIFICATE'))
-  return a.some((key) => b.some((other) => sameKey(key, other)))
+/**
+ * Compares CA keys, not certificates, so that a cluster is recognised after its CA was reissued or
+ * during a rotation.
+ */
+const isSameCluster = (first: Credentials, second: Credentials): boolean => {
+  const firstCAs = splitPemBlocks(first.api.ca, 'CERTIFICATE')
+  const secondCAs = splitPemBlocks(second.api.ca, 'CERTIFICATE')
+  return firstCAs.some((ca) => secondCAs.some((other) => sameKey(ca, other)))
 }
 
 export const listObservedClusters = async (): Promise<ObservedRecord[]> => {
@@ -161,9 +169,9 @@ const discoverWithCredentials = (
   { signal }: CommandOptions,
   host: string,
 ): Promise<{ discovery: Discovery; credentials: Credentials }> =>
-  withDiscovery({ ...request, signal, command: 'adopt' }, async (discovery, reach) => ({
+  withDiscovery({ ...request, signal, command: 'adopt' }, async (discovery, access) => ({
     discovery,
-    credentials: await readAdminCredentials(discovery, reach, host),
+    credentials: await readAdminCredentials(discovery, access, host),
   }))
 
 const warnOfUnreachableHosts = ({ unreached = [] }: Discovery, { emit }: CommandOptions): void => {
@@ -186,7 +194,10 @@ const requireValidName = (name: string): void => {
   }
 }
 
-/** Discovery can miss only load balancers. All other machines are listed in the API or in etcd. */
+/**
+ * Lists the load balancers to pass to a new discovery. It could miss them, because unlike other
+ * machines they are listed neither in the API nor in etcd.
+ */
 export const listRecordedBalancers = (record: ObservedRecord | undefined): Cluster['machines'] =>
   record?.cluster.machines.filter(({ roles }) => roles.includes('balancer')) ?? []
 

@@ -1,3 +1,6 @@
+// The read-only first half of a restore: decrypts and verifies a backup, and finds the cluster to
+// restore it to. restore.ts does the rest.
+
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
@@ -62,10 +65,10 @@ export interface OpenBackup {
 export const openBackup = async (
   backup: string,
   file: string | undefined,
-  { gone, ...options }: SnapshotOptions & BackupKeys & Pick<ApplyOptions, 'gone'>,
+  { gone: lostMachines, ...options }: SnapshotOptions & BackupKeys & Pick<ApplyOptions, 'gone'>,
 ): Promise<OpenBackup> => {
   const validateTarget = async (target: Target): Promise<Target> => {
-    await requirePreviousMachinesGone(target, gone)
+    await requirePreviousMachinesGone(target, lostMachines)
     return target
   }
 
@@ -94,14 +97,14 @@ export const openBackupWith = async (
   resolver: TargetResolver,
 ): Promise<OpenBackup> => {
   const { emit, signal } = options
-  const { place, name } = splitBackupPath(backup)
+  const { place: location, name } = splitBackupPath(backup)
 
   const snapshotPath = generateTempPath(join(getStateRoot(), 'restore'))
   await mkdir(getStateRoot(), { recursive: true, mode: 0o700 })
   await removeAbandonedTempFiles(join(getStateRoot(), 'restore'))
 
   const discard = (): Promise<void> => rm(snapshotPath, { force: true })
-  const { isRaw, content } = await detectRawSnapshot(withAbortSignal(place.read(name), signal))
+  const { isRaw, content } = await detectRawSnapshot(withAbortSignal(location.read(name), signal))
 
   try {
     const snapshotTarget = isRaw ? await resolver.forSnapshot() : undefined
@@ -209,7 +212,7 @@ const findBackupTarget = async (
   file: string | undefined,
   emit: CommandOptions['emit'],
 ): Promise<Target> => {
-  const { cluster, place } = contents.manifest
+  const { cluster, place: backupProviderName } = contents.manifest
   if (file !== undefined) {
     const target = await findTargetToBackUp(file, emit)
     if (target.cluster.name === cluster) return target
@@ -221,13 +224,13 @@ const findBackupTarget = async (
     })
   }
 
-  const localPlace = findProviderName(cluster)
-  const state = localPlace && getStateDir(cluster, localPlace)
+  const localProviderName = findProviderName(cluster)
+  const state = localProviderName && getStateDir(cluster, localProviderName)
 
-  // An interrupted restore may have begun on other machines than those of the last completed
-  // change.
+  // Prefer the record of an unfinished change: an interrupted restore may have started on other
+  // machines than those of the last completed change.
   const lastChange = state && ((await readIntended(state)) ?? (await readApplied(state)))
-  if (lastChange) return createTarget(lastChange.cluster, localPlace)
+  if (lastChange) return createTarget(lastChange.cluster, localProviderName)
 
   const unfinishedChange = getBackupUnfinishedChange(contents)
   if (unfinishedChange) {
@@ -235,21 +238,21 @@ const findBackupTarget = async (
     emit({ type: 'note', level: 'warning', text })
   }
 
-  return createTarget(getBackupCluster(contents), localPlace ?? place)
+  return createTarget(getBackupCluster(contents), localProviderName ?? backupProviderName)
 }
 
-/** etcd and Kubernetes can read data of their own minor version and the previous one. */
+/**
+ * Throws unless etcd and Kubernetes can read the backup: it must be of their own minor version or
+ * the previous one.
+ */
 const requireCompatibleVersions = (
   name: string,
   versions: Manifest['versions'],
   cluster: Cluster,
 ): void => {
+  const etcdVersion = getComponentVersion('etcd', getEtcdBundlePart(getEtcdMinor(cluster))) ?? ''
   const pairs = [
-    [
-      'etcd',
-      versions.etcd,
-      getComponentVersion('etcd', getEtcdBundlePart(getEtcdMinor(cluster))) ?? '',
-    ],
+    ['etcd', versions.etcd, etcdVersion],
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
 

@@ -1,3 +1,6 @@
+// Lets `restore` accept a raw etcd snapshot. Unlike a backup, it contains no keys or cluster spec,
+// so these are taken from the local state.
+
 import { stat } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { appliedName, casDir, snapshotName } from '../../backup/manifest.js'
@@ -65,16 +68,17 @@ export const findSnapshotTarget = async (
 ): Promise<Target> => {
   if (file !== undefined) return findTarget(file, emit)
 
+  // The state directory is clusters/NAME for hosts, and labs/NAME/cluster for a lab.
   const stateDir = dirname(dirname(resolve(from)))
   const candidates = [
     [basename(stateDir), 'hosts'],
     [basename(dirname(stateDir)), 'lab'],
   ] as const
 
-  for (const [name, place] of candidates) {
+  for (const [name, providerName] of candidates) {
     const isValidName = /^[a-z0-9-]+$/.test(name)
-    if (isValidName && resolve(getStateDir(name, place).dir) === stateDir) {
-      return findTarget(name, emit, place)
+    if (isValidName && resolve(getStateDir(name, providerName).dir) === stateDir) {
+      return findTarget(name, emit, providerName)
     }
   }
 
@@ -82,23 +86,23 @@ export const findSnapshotTarget = async (
 }
 
 /**
- * Builds the backup entry with the keys that encrypt the snapshot's Secrets. `forms` names those
- * keys. Throws snapshot-key-unknown.
+ * Builds the backup entry with the keys that encrypt the snapshot's Secrets. Throws
+ * snapshot-key-unknown.
  */
 const exportEncryptionKeys = async (
-  forms: string[],
+  keyNames: string[],
   pkiDir: string,
   name: string,
 ): Promise<Record<string, string>> => {
   const encryption = (await readEncryption(pkiDir)) ?? unencrypted
-  const keys = listKnownKeys(encryption).filter((key) => forms.includes(key.name))
+  const keys = listKnownKeys(encryption).filter((key) => keyNames.includes(key.name))
 
-  const unknownKey = forms.find(
-    (form) => form !== identityProvider && !keys.some((key) => key.name === form),
+  const unknownKey = keyNames.find(
+    (keyName) => keyName !== identityProvider && !keys.some((key) => key.name === keyName),
   )
   if (unknownKey) throw problemError('snapshot-key-unknown', { name, key: unknownKey })
 
-  const text = serializeSharedKeys({ serial: 0, forms, keys })
+  const text = serializeSharedKeys({ serial: 0, forms: keyNames, keys })
   return text ? { [encryptionKeysFileName]: text } : {}
 }
 
@@ -135,7 +139,7 @@ export const unpackSnapshot = async (
     at,
     kubernetes,
     authority: snapshotCa,
-    forms,
+    forms: keyNames,
   } = await inspectSnapshot(toLocalSnapshot(file, target, options))
   const problemData = { name, cluster: cluster.name }
 
@@ -165,7 +169,7 @@ export const unpackSnapshot = async (
     },
     texts: {
       [appliedName]: JSON.stringify(applied),
-      ...(await exportEncryptionKeys(forms, state.pki, name)),
+      ...(await exportEncryptionKeys(keyNames, state.pki, name)),
       ...Object.fromEntries(Object.entries(caFiles).map(([path, text]) => [casDir + path, text])),
     },
   }

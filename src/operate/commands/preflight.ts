@@ -42,6 +42,7 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
     const unreachableHosts = inspection.hosts
       .filter(({ status }) => status === 'unreachable')
       .map(({ machine }) => machine)
+    // The NetworkPolicy add-on needs kernel support for packet queues.
     const queueProblems = await inspectQueues(target, [...foreignHosts, ...unreachableHosts])
 
     const refusedHosts = new Set([...foreignHosts, ...queueProblems.map(({ machine }) => machine)])

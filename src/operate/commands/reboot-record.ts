@@ -1,3 +1,6 @@
+// Records each machine's kernel boot ID before a rolling reboot. A different ID later shows that
+// the machine has rebooted, so an interrupted command can continue with the others.
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
@@ -10,10 +13,7 @@ import type { Session } from '../access/session.js'
 import type { Provider } from '../provider/provider.js'
 import type { StateDir } from '../state/state.js'
 
-/**
- * Boot IDs from the time when each reboot was requested. The file exists until all machines have
- * rebooted, so that an interrupted command can continue.
- */
+/** The boot ID at the time of the request, by machine name. */
 export type RequestedReboots = Readonly<Record<string, RequestedReboot>>
 
 interface RequestedReboot {
@@ -56,7 +56,7 @@ export const collectBootIds = async (
     const machine = fleet.machine(name)
     const bootId = await readBootId(machine, 10_000)
 
-    // A machine that is powered off only has to be started.
+    // A machine that is powered off only has to be started, so it needs no boot ID.
     if (bootId === undefined && !(await provider.isPoweredOff(name))) {
       throw problemError(
         'machine-unreachable',

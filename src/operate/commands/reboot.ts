@@ -1,3 +1,6 @@
+// `quorate machine reboot`: a rolling reboot that keeps the cluster available. The baseline is the
+// cluster's health before the command, and `baseline.absent` lists its unreachable workers.
+
 import { monotonicMs } from '../../base/clock.js'
 import { checkCluster } from '../../check/run-checks.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
@@ -203,6 +206,7 @@ export const rebootMachines = async (
   options: ChangeOptions,
 ): Promise<RebootResult> => {
   const startedMs = performance.now()
+  // Throws for an invalid URL before anything changes.
   parseProbes(request.probes)
 
   const proposal = await buildRebootProposal(file, request, options)

@@ -1,3 +1,7 @@
+// `quorate recover` rebuilds an etcd cluster that has lost its quorum. It first inspects the data
+// that each member still has (a "copy"). Then it starts a new cluster from the best copy, and the
+// other members rejoin.
+
 import { describeError } from '../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { retryEtcdOperation } from '../../etcd/access.js'
@@ -287,8 +291,8 @@ export const recover = async (
     .map(({ name }) => name)
     .filter((name) => name !== bestCopy?.machine)
 
-  // Machines that quorate provisions are started again.
-  const absent = target.provider.provisioner ? [] : survivingData.silent
+  // A provider that creates machines (the lab) starts them again, so none has to be skipped.
+  const skippedMachines = target.provider.provisioner ? [] : survivingData.silent
 
   const recovery: Preparation = () => {
     if (!bestCopy) {
@@ -304,7 +308,7 @@ export const recover = async (
   const scope: ApplyScope = {
     repair: [recovery],
     dataLost,
-    absent,
+    absent: skippedMachines,
     addons: 'none',
     inFile: target.cluster,
   }
@@ -313,7 +317,7 @@ export const recover = async (
 
   const run: typeof command.run = async (context, plan) => {
     const result = await command.run(context, plan)
-    for (const name of absent) {
+    for (const name of skippedMachines) {
       const text = `does not respond. When it or a replacement with the same address runs, use quorate machine replace ${name}`
       options.emit({ type: 'note', level: 'warning', text, machine: name })
     }
@@ -327,15 +331,15 @@ export const recover = async (
 const buildRecovery = (
   state: StateDir,
   seedMachine: string,
-  absent: readonly string[],
+  skippedMachines: readonly string[],
 ): Contribution => ({
-  stages: recoveryStages(seedMachine, absent),
+  stages: recoveryStages(seedMachine, skippedMachines),
   work: { 'recovery/begin': buildNewEtcdClusterWork(state), 'recovery/leave': leaveOldCluster },
 })
 
 /**
- * A machine may have started while the user was confirming. If that restored the quorum, the writes
- * acknowledged since then must not be lost.
+ * Stops the recovery if etcd has a leader again. A machine may have started while the user was
+ * confirming. If that restored the quorum, the writes acknowledged since then must not be lost.
  */
 const requireNoLeader = async (ctx: StepContext): Promise<void> => {
   const queries = ctx.etcd.map(({ client }) =>

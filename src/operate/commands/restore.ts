@@ -1,3 +1,6 @@
+// `quorate restore`: an `apply` with extra phases that replace the etcd data with that of a backup.
+// open-backup.ts has already decrypted and verified the backup.
+
 import { flagsDir, leafCertificatesName, snapshotName } from '../../backup/manifest.js'
 import type { UnpackedBackup } from '../../backup/unpack.js'
 import { warnOfAddonDifferences } from '../../features/addons/operate/differences.js'
@@ -44,16 +47,17 @@ import {
  * once per microsecond. Recovery uses the same numbers (guest/etcd/recover.sh).
  */
 export const getRevisionBump = (
-  { manifest: { etcd }, present }: Pick<OpenBackup, 'manifest' | 'present'>,
+  { manifest: { etcd }, present: currentData }: Pick<OpenBackup, 'manifest' | 'present'>,
   nowMs = Date.now(),
 ): number => {
-  const highestRevision = Math.max(nowMs * 1000, present?.revision ?? 0, etcd.revision)
+  const highestRevision = Math.max(nowMs * 1000, currentData?.revision ?? 0, etcd.revision)
   return highestRevision + 1_000_000_000 - etcd.revision
 }
 
 interface FlagFile {
   path: string
   content: string
+  /** Whether to overwrite the file if the machine already has it. */
   replaces: boolean
 }
 
@@ -65,7 +69,8 @@ const listFlagFiles = ({ target, contents }: OpenBackup): FlagFile[] => {
     const content = contents.texts[flagsDir + flag]
     if (content === undefined) continue
 
-    // The restored data is encrypted with the keys from the time of the backup.
+    // The restored data is encrypted with the keys from the time of the backup, so its encryption
+    // configuration must replace the current one.
     files.push({ path, content, replaces: flag === 'encryption-provider-config' })
   }
 
@@ -86,14 +91,14 @@ export const restore = async (
   { isTestRestore = false }: { isTestRestore?: boolean } = {},
 ): Promise<ApplyResult> => {
   const { target, manifest, contents } = backup
-  const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
+  const restoreId = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
   let unreachableHosts: Promise<string[]> | undefined
 
   const buildScope = async (context: ChangeContext): Promise<ApplyScope & { absent: string[] }> => {
     const snapshot = {
       path: backup.snapshotPath,
       sha256: manifest.files[snapshotName]?.sha256 ?? '',
-      id,
+      id: restoreId,
       raise: getRevisionBump(backup),
       files: listFlagFiles(backup),
     }
@@ -101,18 +106,18 @@ export const restore = async (
     const recordStage: OnRestoreStage = (stage) => recordRestore(target, backup.from, stage)
     unreachableHosts ??= findUnreachableOptionalHosts(target)
 
-    const absent = await unreachableHosts
+    const skippedMachines = await unreachableHosts
     return {
       repair: [],
       edit: (pki) => importBackupEncryptionKeys(context, contents, pki),
       replacesData: true,
       addons: 'none',
-      absent,
+      absent: skippedMachines,
       restore: {
         stages: [...restoreStages, ...postRestoreStages],
         work: {
           ...buildRestoreWork(snapshot, recordStage),
-          ...buildAfterRestoreWork(recordStage, absent),
+          ...buildAfterRestoreWork(recordStage, skippedMachines),
         },
       },
     }

@@ -1,3 +1,7 @@
+// `quorate certs rotate-ca` replaces CAs or the service account key in three phases: `trust`
+// (accept old and new keys), `issue` (sign with the new ones) and `forget` (drop the old ones).
+// Each phase is one round: a rolling `apply` across the machines.
+
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { pause } from '../../base/clock.js'
 import { guestScript } from '../../machine/guest-script.js'
@@ -114,7 +118,10 @@ export const planRotation = async (
   return { cluster: cluster.name, authorities: only ? [only] : defaultCAs, continues: false }
 }
 
-/** Nodes that quorate does not manage would keep the previous CA and lose access. */
+/**
+ * Refuses if there are nodes that quorate does not manage. They would keep the previous CA and lose
+ * access.
+ */
 const validateNoUnmanagedNodes = async ({ cluster, connections }: Session): Promise<Problem[]> => {
   const nodes = await connections?.anyServer.request((client) => client.list('/api/v1/nodes'))
   const nodeNames = nodes?.items.map((node) => node.metadata.name) ?? []
@@ -129,8 +136,8 @@ const validateNoUnmanagedNodes = async ({ cluster, connections }: Session): Prom
 }
 
 /**
- * quorate does not issue kubeadm's super-admin.conf again, so a static pod that uses it would lose
- * the API. That is often kube-vip.
+ * Refuses if a static pod, often kube-vip, uses kubeadm's super-admin.conf. quorate does not
+ * reissue that file, so the pod would lose access to the API.
  */
 const validateSuperAdminUnused = async ({ cluster, fleet }: Session): Promise<Problem[]> => {
   const queries = controlPlanes(cluster).map(async ({ name }) => {
@@ -187,7 +194,7 @@ const requireNewCertificates = async (
   if (problems.length > 0) throw new AggregateError(problems)
 }
 
-/** client-go reloads its token every minute. */
+/** client-go reloads its token every minute, so this covers two reloads. */
 const tokenReloadMs = 120_000
 
 /**

@@ -1,3 +1,6 @@
+// Finds the service account tokens that an old signing key has signed. A key rotation must keep
+// accepting that key while such tokens are in use.
+
 import { createHash, createPublicKey } from 'node:crypto'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type Pod, podName } from '../../drain/pods.js'
@@ -29,7 +32,10 @@ const getKeyId = (publicKey: string): string =>
     .update(createPublicKey(publicKey).export({ type: 'spki', format: 'der' }))
     .digest('base64url')
 
-/** `header` is the first part of a token. Users can store any text as the token of a Secret. */
+/**
+ * `header` is the first part of a token. Users can store any text as the token of a Secret, so it
+ * is not parsed as JSON.
+ */
 export const isSignedBy = (keys: readonly string[], header: string): boolean => {
   const kid = /"kid"\s*:\s*"([\w-]+)"/.exec(Buffer.from(header, 'base64url').toString())?.[1]
   return keys.some((key) => getKeyId(key) === kid)
@@ -64,8 +70,8 @@ export const findTokensSignedBy = async (
   const queries = nodes(cluster).map(async ({ name }) => findPodUids(fleet.machine(name), keys))
   const podUids = new Set((await Promise.all(queries)).flat())
 
-  // The API server may have to read all Secrets to fill one page of this type. Its own request
-  // timeout is one minute.
+  // The API server may have to read all Secrets to fill one page of this type, so allow its full
+  // request timeout of one minute.
   const callOptions = { deadlineMs: 60_000 }
   const tokenSelector = { fieldSelector: 'type=kubernetes.io/service-account-token' }
   const { anyServer } = connections

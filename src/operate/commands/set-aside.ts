@@ -1,3 +1,6 @@
+// `quorate set-aside list` and `prune`. Instead of deleting old etcd data or overwritten files,
+// quorate "sets them aside": it moves them to another directory on the same machine.
+
 import { describeError } from '../../base/describe-error.js'
 import type { Machine } from '../../machine/machine.js'
 import { listSetAsideFiles, type SetAside } from '../../observe/set-aside.js'

@@ -1,3 +1,6 @@
+// `quorate status` and `quorate check`. `Observed` is the state that was just read from a cluster,
+// whereas `cluster.observed` marks a cluster that quorate does not manage.
+
 import { describeError } from '../../base/describe-error.js'
 import { listNotApplicableChecks } from '../../check/registry.js'
 import { checkUntilStable, observeAndCheck } from '../../check/run-checks.js'
@@ -16,8 +19,9 @@ import type { SetAsideList } from './set-aside.js'
 const setAsideTimeoutMs = 3000
 
 /**
- * Lists what is set aside. Queries only the machines that have just responded, with a short
- * timeout, because `status` is needed most when machines or disks fail.
+ * Lists the old etcd data and files that were set aside instead of deleted. Queries only the
+ * machines that have just responded, with a short timeout, because `status` is needed most when
+ * machines or disks fail.
  */
 export const querySetAside = async (
   getMachine: (name: string) => Pick<Machine, 'sh'>,

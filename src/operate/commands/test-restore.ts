@@ -1,3 +1,6 @@
+// `quorate backup verify --restore` tests a backup by restoring it to a temporary lab: a cluster of
+// containers on this computer.
+
 import { existsSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { compareContent } from '../../backup/compare-content.js'
@@ -41,15 +44,15 @@ const recordSuccessfulTest = async (
   at: string,
   emit: ApplyOptions['emit'],
 ): Promise<void> => {
-  const { place, name } = splitBackupPath(backup)
+  const { place: location, name } = splitBackupPath(backup)
   try {
-    const files = await place.list()
+    const files = await location.list()
     const oldMarkers = files.filter(
       (file) => parseVerificationMarkerName(file.name)?.backup === name,
     )
 
-    await place.write(verificationMarkerName(name, at), Readable.from([Buffer.from(`${at}\n`)]))
-    for (const marker of oldMarkers) await place.remove(marker.name)
+    await location.write(verificationMarkerName(name, at), Readable.from([Buffer.from(`${at}\n`)]))
+    for (const marker of oldMarkers) await location.remove(marker.name)
   } catch (error) {
     const text = `the successful test is not recorded beside the backup: ${describeError(error)}`
     emit({ type: 'note', level: 'warning', text })
@@ -67,7 +70,9 @@ const toTestLab = ({
   ...cluster
 }: Cluster): Cluster => ({
   ...cluster,
+  // `keep` lists what an adopted cluster retains from kubeadm. The lab retains only the Corefile.
   ...(keep?.corefile ? { keep: { corefile: true } } : {}),
+  // Truncated so that the name has at most 63 characters.
   name: `${cluster.name.slice(0, 57)}-proof`,
   machines: cluster.machines.map(({ ssh: _, keep: _keep, ...machine }) => machine),
 })
@@ -100,13 +105,13 @@ export const proveBackup = async (
       withoutPulls(createTarget(toTestLab(getBackupCluster(contents)), 'lab')),
     forSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),
   })
-  const { manifest, name, cluster } = openedBackup
+  const { manifest, name, cluster: labName } = openedBackup
 
   try {
     await compareContent(manifest, toLocalSnapshot(openedBackup, openedBackup.target, options))
 
     const restorableBackup = await shrinkToQuota(openedBackup, options)
-    const { checks, ms } = await restore(restorableBackup, cluster, options, {
+    const { checks, ms } = await restore(restorableBackup, labName, options, {
       isTestRestore: true,
     })
 
@@ -123,8 +128,8 @@ export const proveBackup = async (
     return { manifest, checks: checks.length, ms, at }
   } finally {
     await openedBackup.discard()
-    if (existsSync(labPaths(getStateRoot(), cluster).dir)) {
-      await down(cluster, { ...options, signal: new AbortController().signal })
+    if (existsSync(labPaths(getStateRoot(), labName).dir)) {
+      await down(labName, { ...options, signal: new AbortController().signal })
     }
   }
 }

@@ -1,3 +1,7 @@
+// `quorate upgrade` writes a new Kubernetes version into the cluster file and applies it. Pinned
+// versions are those that this quorate release lists. Kept components are those that an adopted
+// kubeadm cluster still runs from before its takeover, and that an upgrade replaces.
+
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
@@ -26,6 +30,7 @@ export interface UpgradeRequest extends ApplyOptions {
    * Default: the newest possible pinned version. With `back`, the version before the last upgrade.
    */
   to?: string | undefined
+  /** Downgrade instead. */
   back?: boolean
 }
 
@@ -46,6 +51,7 @@ interface PreparedUpgrade {
   versions: VersionChange
   /** The cluster in the file, with the new version. */
   target: Target
+  /** The cluster in the file before the edit. */
   inFile: Cluster
   /** Writes the new version into the cluster file. */
   save: () => Promise<void>
@@ -53,6 +59,7 @@ interface PreparedUpgrade {
 
 const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<PreparedUpgrade> => {
   const { to, back: isRollback = false, probes, emit } = request
+  // Throws for an invalid URL before anything changes.
   parseProbes(probes)
 
   const cluster = await loadClusterOrDefault(file, emit)
@@ -79,7 +86,8 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
     back: isRollback,
   })
 
-  // An interrupted upgrade has already decided on the kube-proxy mode, and its API may be down.
+  // An interrupted upgrade has already decided on the kube-proxy mode, and its API may be down, so
+  // do not query it again.
   const keepsProxy = isResuming || isRollback || (await keepsProxyMode(target, request))
   const proxyVersion = keepsProxy ? versions.to : undefined
 

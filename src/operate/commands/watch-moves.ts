@@ -1,3 +1,6 @@
+// Counts the failovers of a cluster in which no fault is injected. bench/saturate.ts uses it to
+// test whether CPU load alone causes failovers.
+
 import { monotonicMs, pause } from '../../base/clock.js'
 import { startSamplers } from '../../drill/probes/samplers/start.js'
 import { measureOwnership } from '../../drill/probes/timeline.js'
@@ -5,21 +8,32 @@ import { problemError } from '../../model/problem.js'
 import { withReadOnlySession } from '../access/find-target.js'
 import type { CommandOptions } from '../options.js'
 
-/** Changes of leaders and addresses while no fault is active. */
+/** How often the virtual IP and each leader changed machines during `watchedMs`. */
 export interface FailoverCounts {
   watchedMs: number
-  /** Number of changes of the virtual IP's holder, and the time with no holder or with two. */
+  /** Number of virtual IP failovers. */
   virtualIp: number
+  /** Total time in which no machine had the virtual IP. */
   gapMs: number
+  /** Total time in which several machines had it (split brain). */
   splitMs: number
-  /** Number of changes of the etcd leader, and of each lease. */
+  /** Number of etcd leader changes. */
   etcdLeader: number
+  /** Number of kube-controller-manager leader changes. */
   controllerManager: number
+  /** Number of kube-scheduler leader changes. */
   scheduler: number
 }
 
 /**
- * Counts successive intervals with different holders. The same holder after a gap does not count.
+ * A holder's interval ends shortly after its last report. The end of the watch is ignored, so that
+ * a report still in transit does not count as a gap.
+ */
+const reportDelayMs = 500
+
+/**
+ * Counts successive intervals with different holders (`label` is the holder's name). The same
+ * holder after a gap does not count.
  */
 export const countHolderChanges = (
   intervals: readonly { fromMs: number; label: string }[],
@@ -45,13 +59,18 @@ export const watchMoves = (
     await pause(durationMs, options.signal)
 
     const toMs = monotonicMs()
-    const { owners, etcdLeader, controllerManager, scheduler } = samplers.intervals()
+    const {
+      owners: virtualIpHolders,
+      etcdLeader,
+      controllerManager,
+      scheduler,
+    } = samplers.intervals()
     sampling.abort()
 
     return {
       watchedMs: toMs - fromMs,
-      virtualIp: countHolderChanges(owners),
-      ...measureOwnership(owners, fromMs, toMs - 500),
+      virtualIp: countHolderChanges(virtualIpHolders),
+      ...measureOwnership(virtualIpHolders, fromMs, toMs - reportDelayMs),
       etcdLeader: countHolderChanges(etcdLeader),
       controllerManager: countHolderChanges(controllerManager),
       scheduler: countHolderChanges(scheduler),

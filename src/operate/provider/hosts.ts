@@ -13,7 +13,10 @@ const queryMachineState = async (machine: Machine): Promise<MachineState> => {
   return { status: 'running', ageMs: uptimeSeconds * 1000 }
 }
 
-/** Existing hosts. quorate has only SSH access, so it can neither create them nor switch them. */
+/**
+ * Existing hosts. quorate has only SSH access, so it can neither create them nor power them on or
+ * off.
+ */
 export const createHostsProvider = (fleet: Fleet): Provider => ({
   applyCommand: 'apply',
   isLocal: false,

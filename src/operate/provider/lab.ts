@@ -17,7 +17,7 @@ const readMachineState = async (lab: Lab, machine: string): Promise<MachineState
   if (!directory) return { status: 'absent' }
   if (!(await lab.isRunning(machine))) return { status: 'stopped' }
 
-  // This file is written when the machine starts.
+  // This file is written when the machine starts, so its age is the uptime.
   const pidFile = await stat(paths.pid).catch(fallBackTo(undefined))
   if (!pidFile) return { status: 'running' }
 

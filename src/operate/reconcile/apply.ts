@@ -1,3 +1,7 @@
+// Reconciles a cluster with its cluster file: validates the file (validation/), plans one or more
+// rounds, each a pass through all phases (plan/), and runs them (run/). `apply`, `upgrade` and the
+// machine and certificate commands are built on this.
+
 import { warnOfAddonDifferences } from '../../features/addons/operate/differences.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
@@ -30,9 +34,8 @@ export const getApplyOutcome = ({
 }: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
 
 /**
- * Builds a command that reconciles a cluster with its cluster file: it validates the file
- * (validation/), plans one or more rounds (plan/) and runs them (run/). With `onAccepted`, the
- * command saves its edit of the file, so that `apply` can continue after an interruption.
+ * Builds the command for `runChange`. With `scope.onAccepted`, it saves its edit of the file, so
+ * that `apply` can continue after an interruption.
  */
 export const buildApplyCommand = (
   commandName: string,

@@ -1,3 +1,7 @@
+// Reads and writes a cluster's two change records. The "intended" record is written before a change
+// starts, and the "applied" record when it completes, so a newer intended record means an
+// unfinished change. Both are stored locally, and on the control planes for other operators.
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { hostname, userInfo } from 'node:os'
@@ -109,7 +113,7 @@ export const readRunningSpec = async (
 
 /**
  * Reads the running spec, followed by the specs of unfinished changes. Each machine may match any
- * of them. Empty if the cluster never served.
+ * of them. Empty if the cluster has never been in service.
  */
 export const readPossibleSpecs = async (
   state: Pick<StateDir, 'cluster' | 'intended' | 'served'>,
@@ -249,10 +253,10 @@ const buildNextChange = (
     ...content.kubernetesDigests,
   }
 
-  const earlier = listUnfinishedMachines(unfinished).filter(
+  const earlierMachines = listUnfinishedMachines(unfinished).filter(
     (machine) => !cluster.machines.some(({ address }) => address === machine.address),
   )
-  const abandoned = listAbandonedSpecs(cluster, unfinished)
+  const abandonedSpecs = listAbandonedSpecs(cluster, unfinished)
 
   return {
     v: 1,
@@ -266,8 +270,8 @@ const buildNextChange = (
     ...pickDigests([cluster.kubernetesVersion, versionChange?.from], digests),
     ...(versionChange ? { versionChange } : {}),
     ...(unfinished?.restore ? { restore: unfinished.restore } : {}),
-    ...(earlier.length > 0 ? { earlier } : {}),
-    ...(abandoned.length > 0 ? { abandoned } : {}),
+    ...(earlierMachines.length > 0 ? { earlier: earlierMachines } : {}),
+    ...(abandonedSpecs.length > 0 ? { abandoned: abandonedSpecs } : {}),
   }
 }
 
@@ -306,15 +310,16 @@ const renderRecordFile = (path: string, change: ChangeRecord): FileSpec => ({
  * Records a change before its first step. If it fails or this computer is lost, the machines that
  * it has added are still known. Applying the same file again is not a change.
  */
-export const recordIntended = async (session: RecordingContext): Promise<void> => {
-  const { state } = session
+export const recordIntended = async (context: RecordingContext): Promise<void> => {
+  const { state } = context
   const [lastApplied, unfinished, content] = await Promise.all([
     readApplied(state),
     readIntended(state),
-    readChangeContent(session),
+    readChangeContent(context),
   ])
 
-  // An earlier version of quorate did not record the keys from before the rotation.
+  // An earlier version of quorate did not record the keys from before the rotation, so a rotation
+  // must count as a change even if the record matches.
   const hasUnrecordedRotation =
     lastApplied?.authorities === undefined &&
     (await readUnfinishedRotation(state.pki)) !== undefined
@@ -325,9 +330,9 @@ export const recordIntended = async (session: RecordingContext): Promise<void> =
     : buildNextChange(content, lastApplied, unfinished)
   if (change !== unfinished) await writeIntended(state, change)
 
-  // Only this computer changes a lab, and its machines may not run yet.
+  // Only this computer changes a lab, and its machines may not run yet, so they get no copy.
   if (state.providerName === 'hosts') {
-    await writeToHosts(session, [renderRecordFile(intendedPath, change)])
+    await writeToHosts(context, [renderRecordFile(intendedPath, change)])
   }
 }
 
@@ -336,20 +341,20 @@ export const recordIntended = async (session: RecordingContext): Promise<void> =
  * counts as a change, so that other operators notice it.
  */
 export const recordRestoreStage = async (
-  session: RecordingContext,
+  context: RecordingContext,
   restore: UnfinishedRestore | undefined,
 ): Promise<void> => {
-  const { state } = session
+  const { state } = context
   const [lastApplied, unfinished] = await Promise.all([readApplied(state), readIntended(state)])
   if (!restore && !unfinished?.restore) return
 
-  const content = unfinished ?? (await readChangeContent(session))
+  const content = unfinished ?? (await readChangeContent(context))
   const { restore: _, ...change } = buildNextChange(content, lastApplied, unfinished)
   const record = { ...change, ...(restore ? { restore } : {}) }
 
   await writeIntended(state, record)
   if (state.providerName === 'hosts') {
-    await writeToHosts(session, [renderRecordFile(intendedPath, record)], { waitForAll: true })
+    await writeToHosts(context, [renderRecordFile(intendedPath, record)], { waitForAll: true })
   }
 }
 
@@ -377,16 +382,16 @@ const listRetainedVersions = (version: string, { versionChange }: ChangeRecord):
  * Records a completed change. Applying the same file again is not a change, unless certificates
  * were renewed.
  */
-export const recordApplied = async (session: RecordingContext): Promise<void> => {
-  const { state } = session
-  const [lastApplied, unfinished, leaves, content] = await Promise.all([
+export const recordApplied = async (context: RecordingContext): Promise<void> => {
+  const { state } = context
+  const [lastApplied, unfinished, leafCertificates, content] = await Promise.all([
     readApplied(state),
     readIntended(state),
     exportLeaves(state.pki),
-    readChangeContent(session),
+    readChangeContent(context),
   ])
 
-  const certificates = sha256(leaves)
+  const certificates = sha256(leafCertificates)
   const isUnchanged =
     !unfinished &&
     lastApplied?.certificates === certificates &&
@@ -401,8 +406,8 @@ export const recordApplied = async (session: RecordingContext): Promise<void> =>
   const applied = { ...fields, ...pickDigests(versions, completedChange.kubernetesDigests) }
   await writeApplied(state, applied)
 
-  const leavesFile = { path: sharedLeavesPath, content: leaves, mode: 0o600 }
-  await writeToHosts(session, [leavesFile, renderRecordFile(appliedPath, applied)], {
+  const leavesFile = { path: sharedLeavesPath, content: leafCertificates, mode: 0o600 }
+  await writeToHosts(context, [leavesFile, renderRecordFile(appliedPath, applied)], {
     waitForAll: true,
   })
 }

@@ -36,8 +36,8 @@ export interface ChangeRecord {
   /** The spec in the cluster file, if `cluster` is only an intermediate state on the way to it. */
   goal?: Cluster
   /**
-   * Digests of the Kubernetes binaries, for the current and the previous version. Pinned versions
-   * are not listed.
+   * Digests of the Kubernetes binaries, for the current and the previous version. Versions that the
+   * quorate release pins itself are not listed.
    */
   kubernetesDigests?: Record<string, string>
   /** Absent if the version never changed. */

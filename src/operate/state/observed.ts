@@ -1,3 +1,6 @@
+// The local record of an observed cluster: one that quorate inspects, but did not build and does
+// not manage.
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { z } from 'zod'
@@ -15,7 +18,6 @@ export interface Credentials {
   etcd?: TlsIdentity
 }
 
-/** What is stored about an observed cluster: one that quorate did not build and does not manage. */
 export interface ObservedRecord {
   cluster: Cluster & { observed: Observation }
   credentials: Credentials

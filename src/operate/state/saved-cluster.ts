@@ -1,3 +1,5 @@
+// Reads the cluster spec and the change records that are stored in a backup.
+
 import { existsSync } from 'node:fs'
 import { appliedName, intendedName } from '../../backup/manifest.js'
 import type { UnpackedBackup } from '../../backup/unpack.js'
@@ -9,7 +11,7 @@ import { type ChangeRecord, parseChange } from './change-record.js'
 
 /**
  * A backup names the SSH key files of the computer that created it. If one is missing here, ssh
- * would not try any other key.
+ * would not try any other key, so the setting is dropped.
  */
 const withoutMissingSshFiles = (machine: MachineSpec): MachineSpec => {
   if (!machine.ssh) return machine

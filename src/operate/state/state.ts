@@ -1,3 +1,6 @@
+// Locates quorate's local state: keys, records, locks and journals. A cluster's state is separate
+// for each provider (`Place`): `lab` for containers on this computer, `hosts` for existing hosts.
+
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,6 @@
+// Chooses the Kubernetes version for an upgrade or a downgrade, taking an interrupted version
+// change into account. Pinned versions are those that this quorate release lists.
+
 import {
   compareVersions,
   findVersionChangeProblem,

@@ -1,3 +1,6 @@
+// Builds the snapshots for the dashboard and the exporter from the watcher's latest observations. A
+// "part" is one separately polled aspect of the cluster, such as etcd or the nodes.
+
 import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
 import type { Drift, Snapshot } from '../../model/snapshot.js'
@@ -17,9 +20,11 @@ export interface WatchCache extends MaintenanceRecords {
   /** The cluster file argument for suggested commands. It is empty or starts with a space. */
   file: string
   facts: Facts
+  /** Tracks which load balancers have the virtual IP. Undefined if the cluster has none. */
   holders: HolderTracker | undefined
   /** An unfinished restore. */
   restore: readonly CheckResult[]
+  /** The differences between the cluster and its file. */
   drift?: Drift | undefined
   /** The watcher's own errors, keyed by the action that failed. */
   troubles: Map<string, string>

@@ -1,3 +1,6 @@
+// Evaluates the health checks against the watcher's cached observations. A "part" is one separately
+// polled aspect of the cluster, such as etcd or the nodes.
+
 import { listChecks, listNotApplicableChecks } from '../../check/registry.js'
 import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'

@@ -1,3 +1,6 @@
+// Detects drift for the watcher: differences between a cluster and its file, found by planning an
+// `apply` without running it.
+
 import { readFile } from 'node:fs/promises'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { listPlannedSteps, type Plan } from '../../model/plan.js'
@@ -18,6 +21,7 @@ export const isLockedLocally = async (
     fallBackTo(undefined),
   )
 
+  // Signal 0 only tests whether the process exists. EPERM means that it belongs to another user.
   try {
     return owner !== undefined && process.kill(owner.pid, 0)
   } catch (error) {
@@ -27,8 +31,9 @@ export const isLockedLocally = async (
 }
 
 /**
- * Summarises the pending steps of a plan as drift. A failed check is not drift. Returns undefined
- * if part of the cluster could not be compared and the rest has no differences.
+ * Summarises the pending steps of a plan as drift. A failed health check (the step `claims/hold`)
+ * is not drift. Returns undefined if part of the cluster could not be compared and the rest has no
+ * differences.
  */
 export const summariseDrift = (
   plan: Plan,

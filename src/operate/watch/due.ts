@@ -1,3 +1,6 @@
+// Lists upcoming maintenance for the watcher's snapshot: certificate expiries, backups, drills, and
+// old data that was set aside instead of deleted.
+
 import { lifetimes } from '../../config/lifetimes.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { DueItem } from '../../model/snapshot.js'
@@ -23,7 +26,8 @@ const listExpiries = (
   fileArgument: string,
   nowMs: number,
 ): DueItem[] => {
-  // With kubeadm's defaults, nobody verifies or renews the kubelet's serving certificate.
+  // With kubeadm's defaults, nobody verifies or renews the kubelet's serving certificate, so ignore
+  // it in a cluster that quorate does not manage.
   const byExpiry = certificates
     .filter(({ path }) => !(cluster.observed && path.endsWith('/kubelet.crt')))
     .sort((a, b) => a.notAfterMs - b.notAfterMs)
@@ -65,7 +69,7 @@ const listBackupTasks = (
   const verifiedMs = findLatest('testRestoreMs')
   const dueMs = (newestMs || findLatest('sinceMs')) + backup.everyHours * hourMs
 
-  // The control planes check once an hour whether a backup is due.
+  // The control planes check once an hour whether a backup is due, so allow an extra hour.
   const isOverdue = nowMs > dueMs + hourMs
   const hasFailed = schedules.some(({ outcome = 'ok' }) => outcome !== 'ok')
 
@@ -89,7 +93,6 @@ const listBackupTasks = (
 }
 
 /**
- * Lists upcoming maintenance: certificate expiries, backups, drills and data that was set aside.
  * `fileArgument` is appended to the suggested commands, and is empty or starts with a space.
  */
 export const listDueMaintenance = (
@@ -116,7 +119,7 @@ export const listDueMaintenance = (
     })
   }
 
-  // A host's own files stay until it leaves the cluster.
+  // A host's original files stay until it leaves the cluster, so do not suggest pruning them.
   const removableItems = setAside.filter(({ kind }) => kind !== 'original')
   if (removableItems.length > 0) {
     const lastMs = Math.min(...removableItems.map(({ since }) => Date.parse(since)))

@@ -1,3 +1,6 @@
+// The watcher polls a cluster in "parts", such as etcd or the nodes, each at its own interval. A
+// `Fact` is the last observation of one part, with the time at which it becomes stale.
+
 import type { Freshness } from '../../model/snapshot.js'
 import { type Part, type PartObservation, pickFromFeatureParts } from '../../observe/parts.js'
 
@@ -50,7 +53,10 @@ export const getFreshness = (atMs: number, everyMs: number): Freshness => ({
 
 /** The last successful observation of a part, and the reason if the latest poll failed. */
 export interface Fact {
-  last?: { sight: PartObservation; seen: Freshness }
+  /** `seen` says when the part was observed, and when that becomes stale. */ last?: {
+    sight: PartObservation
+    seen: Freshness
+  }
   failure?: string
 }
 

@@ -1,3 +1,6 @@
+// Keeps an SSH session to each load balancer, in which a script reports whether that machine holds
+// the virtual IP.
+
 import { setMaxListeners } from 'node:events'
 import { type Clock, pause } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
@@ -13,7 +16,7 @@ const loginTimeoutMs = 20_000
  * process must exit even if the machine becomes unreachable.
  */
 const maxSessionMs = 2 * 3_600_000
-/** sshd may ban an address that fails to log in too often. */
+/** sshd may ban an address that fails to log in too often, so reconnects back off. */
 const retryMs = { initial: 1000, max: 15_000 }
 
 /**
@@ -59,6 +62,8 @@ export const followBalancer = async (
     if (!timer) expectReportWithin(loginTimeoutMs)
 
     const onLine = (line: string): void => {
+      // `+` and `-` lines report that the address was added or removed. A `.` line is a heartbeat,
+      // which ends in 1 if the machine has the address.
       const report = /^(?:([+-]) [\d. ]+|\. [\d.]+ ([01]))$/.exec(line)
       if (!report || sessionSignal.aborted) return
 
@@ -71,20 +76,16 @@ export const followBalancer = async (
       onUpdate()
     }
 
+    const { idle: idleMs, holding: holdingMs } = holderHeartbeatMs
+    const script = renderAddressWatchScript(holders.address, idleMs, holdingMs)
+
     // The error is dropped, because the checks report why a load balancer does not respond.
     await machine
-      .sh(
-        renderAddressWatchScript(
-          holders.address,
-          holderHeartbeatMs.idle,
-          holderHeartbeatMs.holding,
-        ),
-        {
-          onLine,
-          timeoutMs: maxSessionMs,
-          signal: sessionSignal,
-        },
-      )
+      .sh(script, {
+        onLine,
+        timeoutMs: maxSessionMs,
+        signal: sessionSignal,
+      })
       .catch(fallBackTo(undefined))
 
     // A session that has reached its time limit is replaced without a pause.

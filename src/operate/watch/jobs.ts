@@ -1,3 +1,6 @@
+// The watcher's periodic jobs, which fill its cache: one poll for each "part" of the cluster (such
+// as etcd or the nodes), one job for the local records, and one for drift from the cluster file.
+
 import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -33,7 +36,9 @@ export interface JobContext {
   onPolled(isFirst: boolean): void
 }
 
-/** Creates a job whose error is shown in the snapshot's `troubles` until it succeeds. */
+/**
+ * Creates a job whose error is shown in the snapshot's error list (`troubles`) until it succeeds.
+ */
 const createReportingJob = (
   { cache, signal, onPolled }: JobContext,
   action: string,
@@ -141,7 +146,8 @@ export const createDriftJob = (
   const { session, cache, signal } = context
   let nextRunMs = 0
 
-  // When a failed check passes again, the drift that caused the failure may be gone too.
+  // When a failed check passes again, the drift that caused the failure may be gone too, so compare
+  // again early.
   let suspectParts: Part[] = []
   const isRepaired = (): boolean => suspectParts.length > 0 && !suspectParts.some(context.isSuspect)
 
@@ -162,7 +168,7 @@ export const createDriftJob = (
     const shouldPlan = withDrift && !cache.troubles.has('file')
     const drift = shouldPlan ? await findDrift(file, session.state, signal) : undefined
 
-    // If a change has started meanwhile, the plan saw it half done.
+    // If a change has started meanwhile, the plan saw it half done, so discard it.
     if (signal.aborted || (await isLockedLocally(session.cluster.name, session.state))) return
 
     cache.drift = drift && { ...drift, ...getFreshness(Date.now(), hourMs) }

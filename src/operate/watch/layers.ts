@@ -1,3 +1,6 @@
+// Computes how many more failures each redundant "layer" can survive: etcd, the API servers and the
+// load balancers. Only instances that the watcher has observed serving count.
+
 import { listComponentPods } from '../../features/hosted/observe.js'
 import { apiServerCount, type Cluster, quorumSize } from '../../model/cluster.js'
 import {
@@ -84,7 +87,8 @@ const buildBalancerLayer = (
     ({ id, verdict }) => id === 'virtual-ip/standby' && verdict !== 'NotApplicable',
   )
 
-  // Without current facts, the checks report no machine as failed.
+  // Without current facts, the checks report no machine as failed, so omit the layer instead of
+  // showing it as healthy.
   if (!balancerFunction || !lastPoll || !isEvaluated || !isCurrent(lastPoll.seen, nowMs)) return []
 
   const reachableNames = (lastPoll.sight.balancers ?? [])
@@ -105,17 +109,15 @@ const buildBalancerLayer = (
   const neededCount = balancerFunction.minAvailable(names.length, cluster)
   const layer = buildLayer('balancer', lastPoll.seen, names.length, servingCount, neededCount)
 
-  // Where load balancers vote, one that cannot take over still counts towards the majority.
+  // With Pacemaker, load balancers vote, and one that cannot take over still counts towards the
+  // majority.
   const voterCount = countPassing(
     balancerFunction.getIdleCheckIds?.(cluster) ?? balancerFunction.checkIds,
   )
   return [{ ...layer, survives: Math.min(voterCount - neededCount, servingCount - 1) }]
 }
 
-/**
- * Computes how many more failures etcd, the API servers and the load balancers can each survive.
- * Only instances that were observed serving count.
- */
+/** Omits the layers that have not been observed. */
 export const buildWatchedLayers = (
   cluster: Cluster,
   facts: Facts,

@@ -1,3 +1,6 @@
+// Converts the watcher's latest polls (`Facts`) into the machine, endpoint and leader status of a
+// snapshot. Each status includes when it was observed and when it becomes stale.
+
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { BalancerFacts, EtcdFacts } from '../../model/observed.js'
 import type {
@@ -136,7 +139,7 @@ const getLeaders = ({ leases, machines }: Facts): Snapshot['leases'] => {
       const matches = machineFacts.filter(({ hostname }) => hostname === host)
       const machine = matches.length === 1 ? matches[0] : undefined
 
-      // The renewal time comes from the holder's own clock.
+      // The renewal time comes from the holder's own clock, so correct for its skew.
       const isHeld = host !== '' && renewAgeMs + (machine?.clockSkewMs ?? 0) < durationMs
       return { name, transitions, ...(isHeld ? { holder: machine?.machine ?? host } : {}) }
     })

@@ -1,3 +1,6 @@
+// The read-only watcher behind `quorate dashboard` and `quorate exporter`. Periodic jobs poll the
+// cluster into a cache, and snapshots are built from that cache without further requests.
+
 import { setMaxListeners } from 'node:events'
 import { formatShellCommand } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -62,6 +65,7 @@ class ClusterWatcher implements Watcher {
   #connection: { schedule: Schedule; sinceMs: number; close(): Promise<void> } | undefined
   /** Following the virtual IP uses separate connections, so a reconnect misses no report. */
   #stopFollowing: (() => Promise<void>) | undefined
+  /** Modification times of the cluster file and the local state. A change causes a reconnect. */
   #stamp: string
   #timer: NodeJS.Timeout | undefined
   #reconnecting: Promise<void> | undefined
@@ -146,7 +150,7 @@ class ClusterWatcher implements Watcher {
    * record or the keys are missing, the next tick retries.
    */
   async #reconnect(): Promise<void> {
-    const { troubles } = this.#cache
+    const { troubles: watcherErrors } = this.#cache
     try {
       const { cluster } = await findRunningTarget(this.file, emit)
       if (cluster.name !== this.#desired.name) {
@@ -154,9 +158,9 @@ class ClusterWatcher implements Watcher {
       }
 
       this.#desired = cluster
-      troubles.delete('file')
+      watcherErrors.delete('file')
     } catch (error) {
-      troubles.set('file', `cannot use the cluster file: ${describeErrorInFull(error)}`)
+      watcherErrors.set('file', `cannot use the cluster file: ${describeErrorInFull(error)}`)
     }
 
     try {
@@ -164,9 +168,9 @@ class ClusterWatcher implements Watcher {
       this.#connection = undefined
       await connection?.close()
       await this.#connect()
-      troubles.delete('connect')
+      watcherErrors.delete('connect')
     } catch (error) {
-      troubles.set('connect', `cannot watch the cluster: ${describeErrorInFull(error)}`)
+      watcherErrors.set('connect', `cannot watch the cluster: ${describeErrorInFull(error)}`)
     }
   }
 

@@ -1,3 +1,6 @@
+// Guards that refuse a change because of what it would do to the cluster. Each evaluates the
+// baseline (the health before the change) or the plan, and returns its reasons to refuse.
+
 import { groupByRootCause } from '../../../check/causes.js'
 import { listPlannedSteps, type Plan } from '../../../model/plan.js'
 import { type Problem, problem } from '../../../model/problem.js'
@@ -9,8 +12,8 @@ import { detectVersionChange } from '../versions.js'
 
 /**
  * Requires a healthy cluster, for changes that restart everything. Set `exceptVersions` if the file
- * may already name the next version, and `withAbsent` if an absent worker could not catch up with
- * the change later.
+ * may already name the next version, and `withAbsent` if an unreachable worker could not catch up
+ * with the change later.
  */
 export const refuseFailedChecks = (
   baseline: Baseline,
@@ -30,8 +33,8 @@ export const refuseFailedChecks = (
   if (cause) return refuse(`${cause.claim} (${cause.evidence})`)
   if (checks.length === 0) return refuse('no control plane responds')
 
-  const [absentWorker] = baseline.absent
-  if (withAbsent && absentWorker) return refuse(`${absentWorker} does not respond`)
+  const [unreachableWorker] = baseline.absent
+  if (withAbsent && unreachableWorker) return refuse(`${unreachableWorker} does not respond`)
 
   return []
 }
@@ -41,7 +44,8 @@ export const refuseUnhealthyCluster = (baseline: Baseline): Problem[] => {
   if (baseline.intent.needsHealth) return refuseFailedChecks(baseline, { withAbsent: true })
   if (baseline.intent.kind !== 'apply') return []
 
-  // A downgrade is often a repair, and so is resuming an interrupted upgrade.
+  // A downgrade is often a repair, and so is resuming an interrupted upgrade. Both are therefore
+  // allowed on an unhealthy cluster.
   const versionChange = detectVersionChange(baseline)
   if (!versionChange || versionChange.back || versionChange.continues) return []
 
@@ -49,7 +53,7 @@ export const refuseUnhealthyCluster = (baseline: Baseline): Problem[] => {
 }
 
 /**
- * Refuses to stop a machine that the cluster cannot do without. Impaired machines are stopped
+ * Refuses to stop a machine that the cluster cannot do without. Unhealthy machines are stopped
  * first, and the next machine waits until they have recovered.
  */
 export const refuseLostFunctions = (baseline: Baseline): Problem[] => {
@@ -59,7 +63,9 @@ export const refuseLostFunctions = (baseline: Baseline): Problem[] => {
   const machines = stoppedMachines.filter((name) => !baseline.absent.includes(name))
   return machines.flatMap((machine) => {
     const losses = findFunctionsLostWithout(baseline, machine, machines)
-    const withoutRedundancy = losses.filter(({ down }) => down.length === 0).map(({ name }) => name)
+    const withoutRedundancy = losses
+      .filter(({ down: unhealthyPeers }) => unhealthyPeers.length === 0)
+      .map(({ name }) => name)
     if (withoutRedundancy.length > 0) {
       return [
         problem(
@@ -70,8 +76,8 @@ export const refuseLostFunctions = (baseline: Baseline): Problem[] => {
       ]
     }
 
-    return losses.map(({ name, down }) =>
-      problem('replacement-is-down', { part: name, down: down.join(', ') }, { machine }),
+    return losses.map(({ name, down: unhealthyPeers }) =>
+      problem('replacement-is-down', { part: name, down: unhealthyPeers.join(', ') }, { machine }),
     )
   })
 }

@@ -1,3 +1,7 @@
+// Guards that compare the machines in the cluster file with the recorded ones: those of the last
+// completed change (`applied`) and of an unfinished one (`intended`). Each returns its reasons to
+// refuse the change.
+
 import { isSameMachine, type MachineSpec } from '../../../model/cluster.js'
 import { toMachineName } from '../../../model/host-names.js'
 import { type Problem, problem } from '../../../model/problem.js'
@@ -38,7 +42,8 @@ export const refuseWrongAddresses = (identified: IdentifiedCluster): Problem[] =
     problem('machine-at-other-address', { address, name, found: description }, { machine: name })
 
   return cluster.machines.flatMap((machine) => {
-    // A restore can rename hosts, and a host that has left may rejoin under another name.
+    // A restore can rename hosts, and a host that has left may rejoin under another name. So refuse
+    // only the name of another machine in the file, and not during a restore.
     const nodeName = owners.get(machine.name)?.node
     const isOtherMachine =
       nodeName !== machine.name && cluster.machines.some(({ name }) => name === nodeName)
@@ -64,8 +69,8 @@ export const refuseWrongAddresses = (identified: IdentifiedCluster): Problem[] =
  * reports unreachable hosts instead.
  */
 export const refuseUnreachableNewHosts = (identified: IdentifiedCluster): Problem[] => {
-  const { cluster, served, connectionErrors } = identified
-  if (!served) return []
+  const { cluster, served: isInService, connectionErrors } = identified
+  if (!isInService) return []
 
   return cluster.machines
     .filter((machine) => !isRecorded(identified, machine) && connectionErrors.has(machine.name))
@@ -81,10 +86,10 @@ export const refuseMissingMachines = ({
   cluster,
   applied,
   intended,
-  served,
+  served: isInService,
   intent: { leaving = [] },
 }: IdentifiedCluster): Problem[] => {
-  if (!served || leaving === 'any') return []
+  if (!isInService || leaving === 'any') return []
 
   const missingHosts = findPreviousHosts(cluster, applied, intended)
   return reportHostsNotInFile(

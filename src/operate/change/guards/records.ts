@@ -1,3 +1,6 @@
+// Guards based on the change records: `applied` is the last completed change, and `intended` one
+// that was started and not completed. Each guard returns its reasons to refuse a new change.
+
 import { listChangedFields } from '../../../config/changed-fields.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { describeChange } from '../../state/applied.js'
@@ -5,8 +8,9 @@ import type { IdentifiedCluster } from '../identify.js'
 import { detectVersionChange } from '../versions.js'
 
 /**
- * After an interrupted restore, some machines may have the data of the backup and others the
- * previous data. Another command could turn them into two etcd clusters.
+ * Refuses a change after a restore was interrupted in its first stage, `stop`. Some machines may
+ * have the data of the backup and others the previous data. Another command could turn them into
+ * two etcd clusters.
  */
 export const refuseUnfinishedRestore = ({
   intended,

@@ -1,3 +1,5 @@
+// The interface that each component implements for `quorate upgrade --only COMPONENT`.
+
 import type { NewerVersion } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'

@@ -1,3 +1,6 @@
+// `quorate upgrade --only COMPONENT`: a rolling update of one component, such as etcd or
+// containerd. updates.ts lists the components.
+
 import { parseProbes } from '../../../drill/probes/application/probe.js'
 import type { CheckResult } from '../../../model/check.js'
 import type { Component } from '../../../model/component.js'
@@ -58,10 +61,10 @@ const buildUpdateTree = (
 ): StepTree => {
   const names = machines.map(({ machine }) => machine)
   const isClusterWide = names.includes(undefined)
-  const on: PhaseScope = isClusterWide
+  const phaseScope: PhaseScope = isClusterWide
     ? 'cluster'
     : (cluster) => cluster.machines.filter(({ name }) => names.includes(name))
-  const stages = maintenanceStages('update', updates[component].title, 'is updated', on)
+  const stages = maintenanceStages('update', updates[component].title, 'is updated', phaseScope)
 
   return { stages, work: { 'update/machine': work, ...checks } }
 }
@@ -86,8 +89,8 @@ const buildUpdateProposal = (
     intent: { kind: 'maintenance', canRepair: true },
     find,
     validate: async (context) => {
-      const { machines, continues } = await find(context)
-      if (machines.length === 0 || continues) return []
+      const { machines, continues: isResuming } = await find(context)
+      if (machines.length === 0 || isResuming) return []
 
       return refuseFailedChecks(context.baseline, { exceptVersions: true })
     },
@@ -132,6 +135,7 @@ export const update = async (
   options: ChangeOptions & UpdateOptions & ProbeOptions,
 ): Promise<UpdateResult> => {
   const startedMs = performance.now()
+  // Throws for an invalid URL before anything changes.
   parseProbes(options.probes)
 
   const target = await findAppliedTarget(file, component, options)

@@ -1,3 +1,7 @@
+// A bundle has the binaries and images that quorate installs, for one CPU architecture (the
+// `processor` option). If this release does not list ("pin") the Kubernetes version, the digest of
+// its binaries is recorded with the cluster, and later bundles must match it.
+
 import {
   canRunLocally,
   getDefaultArch,
@@ -74,19 +78,22 @@ export const createBundles = (
     cluster.machines.filter((machine) => part !== 'none' && getBundlePart(machine) === part),
   )
 
-  const findFirstReachableHost = async (): Promise<{ machine: Machine; processor: string }> => {
+  const findFirstReachableHost = async (): Promise<{ machine: Machine; architecture: string }> => {
     const failures: unknown[] = []
     for (const machine of hosts.map(({ name }) => fleet.machine(name))) {
       const architecture = await getArchitecture(machine).catch(
         (error: unknown) => void failures.push(error),
       )
-      if (architecture) return { machine, processor: architecture }
+      if (architecture) return { machine, architecture }
     }
 
     throw failures[0]
   }
 
-  /** Each architecture's binaries have their own digest, but the record has room for only one. */
+  /**
+   * Each architecture's binaries have their own digest, but the record has room for only one. So a
+   * cluster with several architectures neither verifies nor updates it.
+   */
   const hasMixedDigests = async (): Promise<boolean> => {
     if (isPinned(cluster.kubernetesVersion)) return false
 
@@ -126,7 +133,7 @@ export const createBundles = (
     if (fleet.isLab || hosts.length === 0) return getBundle(getDefaultArch())
 
     const host = await findFirstReachableHost()
-    return getBundle(host.processor)
+    return getBundle(host.architecture)
   }
 
   const getRunner = async ({ onlyCached = false } = {}): Promise<WithScratchRunner | undefined> => {
@@ -139,7 +146,7 @@ export const createBundles = (
     })
     if (!host && !isLinux()) return undefined
 
-    const architecture = host?.processor ?? getLocalArch()
+    const architecture = host?.architecture ?? getLocalArch()
     let binaries = await findCachedBinaries(architecture)
     if (!binaries && !onlyCached) binaries = (await getBundle(architecture)).binaries
     if (!binaries) return undefined

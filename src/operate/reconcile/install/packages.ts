@@ -1,3 +1,5 @@
+// Installs the distribution packages that a machine needs, such as haproxy and keepalived.
+
 import { ensureLabPackages } from '../../../bundle/lab-packages.js'
 import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import type { Fleet } from '../../../machine/fleet.js'
@@ -39,18 +41,18 @@ const basePackages: readonly string[] = [
 const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
 
-const formatPackageLine = (manager: VirtualIpManager): string => {
-  const { binaries, unusedUnits, names } = manager.packages
-  const units = [...manager.units, ...unusedUnits]
+const formatPackageLine = (vipManager: VirtualIpManager): string => {
+  const { binaries, unusedUnits, names } = vipManager.packages
+  const units = [...vipManager.units, ...unusedUnits]
   return [binaries.join(','), units.join(','), ...names].join(' ')
 }
 
 const listPackageLines = (cluster: Cluster, machine: MachineSpec): string[] => {
-  const manager = findMachineVipManager(cluster, machine)
+  const vipManager = findMachineVipManager(cluster, machine)
   return [
     ...basePackages,
     ...(getProxyKind(cluster) === 'nginx' ? [nginxPackages] : []),
-    ...(manager ? [formatPackageLine(manager)] : []),
+    ...(vipManager ? [formatPackageLine(vipManager)] : []),
     ...(cluster.backup ? [agePackage] : []),
   ]
 }
@@ -60,8 +62,8 @@ export const listPackagedBinaries = (cluster: Cluster, machine: MachineSpec): st
   listPackageLines(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
 
 /**
- * Kernel settings that render/sysctl.ts and the kubelet can change. Table sizes are not listed,
- * because larger tables do no harm.
+ * Kernel settings that render/sysctl.ts and the kubelet can change. Their original values are
+ * recorded for `quorate leave`. Table sizes are not listed, because larger tables do no harm.
  */
 const kernelSettings = [
   'net.ipv4.tcp_retries2',
@@ -91,13 +93,14 @@ const uploadLabPackages = async (
   emit: Emit,
   signal?: AbortSignal,
 ): Promise<string> => {
+  // Prints the distribution's codename only if a binary is missing or an install was interrupted.
   const { stdout } = await machine.sh(
     `{ [ ! -e ${installingMarkerPath} ] && ls ${desired.binaries.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
   )
-  const suite = stdout.trim()
-  if (suite === '') return ''
+  const codename = stdout.trim()
+  if (codename === '') return ''
 
-  await machine.upload(await ensureLabPackages(suite, desired, { emit, signal }), labArchive)
+  await machine.upload(await ensureLabPackages(codename, desired, { emit, signal }), labArchive)
   return labArchive
 }
 
@@ -113,9 +116,11 @@ export const installPackages = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   const machine = fleet.machine(spec.name)
-  const manager = findMachineVipManager(cluster, spec)
+  const vipManager = findMachineVipManager(cluster, spec)
   const archive =
-    fleet.isLab && manager ? await uploadLabPackages(machine, manager.packages, emit, signal) : ''
+    fleet.isLab && vipManager
+      ? await uploadLabPackages(machine, vipManager.packages, emit, signal)
+      : ''
 
   const recordScript = guestScript('install/remember-host.sh', {
     programs: listInstalledBinaryPaths().join(' '),

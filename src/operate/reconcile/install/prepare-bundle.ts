@@ -1,3 +1,6 @@
+// Gets a cluster's bundle, the locally cached set of binaries and container images that quorate
+// installs, and a matching kubectl.
+
 import { isLinux } from '../../../base/architecture.js'
 import { discardError } from '../../../base/trace.js'
 import { isForLabs } from '../../../bundle/bundle.js'

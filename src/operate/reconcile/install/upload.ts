@@ -1,3 +1,8 @@
+// Uploads binaries and container images from the bundle to machines. The bundle's "layer" is its
+// directory tree of binaries, and a "part" is the subset for one machine role. A "stamp" is a
+// marker file that records which bundle a machine has. Pinned images are protected from the
+// kubelet's garbage collection.
+
 import { readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { Bundle } from '../../../bundle/ensure.js'
@@ -153,8 +158,8 @@ const selectBinariesToUpload = async (
     return version === undefined || version !== bundle.versions[basename(path)]
   })
 
-  // Binaries with the same version can differ if they were built differently. But if any version
-  // differs, the bundle is simply another release.
+  // Binaries with the same version can differ if they were built differently, so another build of
+  // the same release is uploaded in full. Otherwise the outdated files are enough.
   const equivalentStamps = await listSameBuildStamps(cluster, spec)
   const hasOtherVersion = Object.entries(bundle.versions).some(
     ([binary, version]) => (installed.versions[binary] ?? version) !== version,
@@ -194,7 +199,8 @@ export const createBundleUploader =
     report('Debian packages')
     await installPackages(cluster, fleet, spec, emit, signal)
 
-    // Only a Debian package was missing, for example after a change from haproxy to nginx.
+    // If the bundle is already installed, only a package was missing, for example after a change
+    // from haproxy to nginx.
     const installedStamp = await machine.read(stampPath('bundle'))
     if (installedStamp === stamp) return
 
@@ -210,7 +216,8 @@ export const createBundleUploader =
     const installed = { stamp: installedStamp, versions: parseVersions(versionsText ?? '') }
     const binaries = await selectBinariesToUpload(cluster, spec, bundle, files, installed)
 
-    // The bundle's kube-proxy has the name of the official image, but only the nftables tools.
+    // The bundle's kube-proxy has the name of the official image, but only the nftables tools. So
+    // skip it if the cluster keeps the kube-proxy from before its takeover.
     const requiredImages = selectImages(bundle, part).filter(
       ({ archive }) => basename(archive, '.tar') !== 'kube-proxy' || !cluster.keep?.kubeProxy,
     )
@@ -224,7 +231,8 @@ export const createBundleUploader =
 
     await machine.sh(`rm -rf ${uploadDir}`)
 
-    // An adopted node can be nearly full, and all nodes get their files at once.
+    // An adopted node can be nearly full, and all nodes get their files at once. So stay clear of
+    // the kubelet's eviction threshold.
     const evictionThreshold =
       isAdopted && isNodePart(part)
         ? await readEvictionThreshold(cluster, spec, machine, containerdDir)

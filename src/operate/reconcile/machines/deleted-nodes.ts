@@ -1,3 +1,7 @@
+// Repairs nodes after `kubectl delete node`. A kubelet registers only when it starts. Until it is
+// restarted, it reports to the Node that quorate recreates, but has no CSINode, which CSI volumes
+// need.
+
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
@@ -41,11 +45,11 @@ const findUnregisteredNodes = async (
     client.list('/apis/storage.k8s.io/v1/csinodes'),
   ])
 
-  const owners = csiNodeList.items.flatMap(
+  const ownerReferences = csiNodeList.items.flatMap(
     ({ metadata }) => (metadata.ownerReferences ?? []) as { uid: string }[],
   )
   const registeredNodes = nodeList.items.filter(({ metadata }) =>
-    owners.some(({ uid }) => uid === metadata.uid),
+    ownerReferences.some(({ uid }) => uid === metadata.uid),
   )
 
   return names.filter((name) => !registeredNodes.some(({ metadata }) => metadata.name === name))
@@ -96,14 +100,10 @@ const createRegistrationStep = (names: readonly string[]): StepWork => ({
   },
 })
 
-/**
- * Restarts kubelets whose Node was deleted, because a kubelet registers only when it starts. After
- * `kubectl delete node`, it reports to the Node that quorate recreates, but without the CSINode
- * that CSI volumes need.
- */
+/** Adds a phase that restarts the kubelets whose Node was deleted. */
 export const reregisterDeletedNodes = async (
   { cluster, state, toleratedFailures }: Session,
-  { absent = [], restore }: BuildOptions,
+  { absent: unreachableMachines = [], restore }: BuildOptions,
 ): Promise<Contribution> => {
   const applied = await readApplied(state)
   if (!applied) return {}
@@ -115,7 +115,7 @@ export const reregisterDeletedNodes = async (
       restore ? appliedNode.name === machine.name : isSameMachine(appliedNode, machine),
     )
 
-  const skippedMachines = [...absent, ...(toleratedFailures?.workers ?? [])]
+  const skippedMachines = [...unreachableMachines, ...(toleratedFailures?.workers ?? [])]
   const names = nodes(withoutMachines(cluster, skippedMachines))
     .filter(isExistingNode)
     .map(({ name }) => name)

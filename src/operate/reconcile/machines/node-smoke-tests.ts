@@ -1,3 +1,6 @@
+// Decides when a rollout smoke-tests each changed node before the next one, and wraps the affected
+// phases with those tests (steps/smoke-test/).
+
 import { isDeepStrictEqual } from 'node:util'
 import { keepsComponents } from '../../../features/takeover/model.js'
 import type { Cluster } from '../../../model/cluster.js'
@@ -15,7 +18,10 @@ import type { Contribution } from '../../change/contribution.js'
 import { readPossibleSpecs } from '../../state/applied.js'
 import type { BuildOptions } from '../plan/round.js'
 
-/** If one of these changes, a new pod works only when the whole change has ended. */
+/**
+ * If one of these changes, a new pod works only when the whole change has ended, so smoke tests are
+ * skipped.
+ */
 const getNetworkSettings = (cluster: Cluster): unknown[] => [
   cluster.balancer,
   cluster.endpoint.address,
@@ -25,7 +31,10 @@ const getNetworkSettings = (cluster: Cluster): unknown[] => [
   hasKubeProxy(cluster),
 ]
 
-/** If one of these changes, the previous configuration of a node may not work any more. */
+/**
+ * If one of these changes, the previous configuration of a node may not work any more. So the
+ * configuration test, which rolls back to it, is skipped.
+ */
 const getBinarySettings = (cluster: Cluster): unknown[] => [
   cluster.kubernetesVersion,
   keepsComponents(cluster),
@@ -35,8 +44,8 @@ const isUnchanged = async (
   { cluster, state }: Session,
   getSettings: (cluster: Cluster) => unknown[],
 ): Promise<boolean> => {
-  const previousFiles = await readPossibleSpecs(state)
-  return previousFiles.every((file) => isDeepStrictEqual(getSettings(file), getSettings(cluster)))
+  const recordedSpecs = await readPossibleSpecs(state)
+  return recordedSpecs.every((spec) => isDeepStrictEqual(getSettings(spec), getSettings(cluster)))
 }
 
 const canRunSmokeTests = async (session: Session): Promise<boolean> => {
@@ -70,9 +79,9 @@ export const smokeTestNewSettings = async (session: Session): Promise<Contributi
  */
 export const smokeTestNewBinaries = async (
   session: Session,
-  { restore, dataLost, absent }: BuildOptions,
+  { restore, dataLost, absent: unreachableMachines }: BuildOptions,
 ): Promise<Contribution> => {
-  if (restore || dataLost?.length || absent?.length) return {}
+  if (restore || dataLost?.length || unreachableMachines?.length) return {}
   if (!(await canRunSmokeTests(session))) return {}
 
   return {

@@ -1,3 +1,6 @@
+// Handles a change of the API endpoint from one control plane's address to another address. A
+// client is "pinned" if it still connects to that machine directly, and so fails when it is down.
+
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { delimiter, join } from 'node:path'
@@ -39,7 +42,7 @@ export const withCurrentClientEndpoint = (
   return lacksProxies ? { ...clientView, balancer: 'external' } : clientView
 }
 
-/** Each control plane uses its own API server on purpose. */
+/** Each control plane uses its own API server on purpose, so these files are not reported. */
 const controlPlaneKubeconfig =
   /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/
 

@@ -1,3 +1,7 @@
+// Finds and removes "previous" machines: those that are still in the cluster, but are no longer in
+// the cluster file or have another address there. A machine is "gone" if it is treated as
+// permanently lost. A gate is a step that waits for health checks.
+
 import { existsSync } from 'node:fs'
 import { describeError } from '../../../base/describe-error.js'
 import { discardError } from '../../../base/trace.js'
@@ -24,10 +28,7 @@ import { findPreviousHosts, isMachineInCluster } from '../../change/previous-hos
 import { listUnfinishedSpecs, readApplied, readIntended } from '../../state/applied.js'
 import { removeCluster } from './remove-cluster.js'
 
-/**
- * Machines that are in the cluster, but are not in the new file or have another address there. One
- * machine can appear several times, once for each host that it has had.
- */
+/** The machines that leave. One can appear several times, once for each host that it has had. */
 export interface PreviousCluster {
   machines: MachineSpec[]
   /** The cluster before this change: the last applied one, or that of an unfinished first build. */
@@ -74,9 +75,9 @@ const createReachabilityCheck = (
   { provider, fleet }: Pick<Target, 'provider' | 'fleet'>,
   declaredGone: readonly string[],
 ): LeavingMachines['responds'] => {
-  const gone = new Set<string>()
+  const unresponsiveMachines = new Set<string>()
   return async (name) => {
-    if (gone.has(name)) return false
+    if (unresponsiveMachines.has(name)) return false
 
     // Do not wait for a machine that is powered off.
     const withinMs = (await provider.isPoweredOff(toMachineName(name))) ? 0 : goneAfterMs
@@ -99,7 +100,7 @@ const createReachabilityCheck = (
 
     if (await responding) return true
 
-    gone.add(name)
+    unresponsiveMachines.add(name)
     return false
   }
 }
@@ -159,10 +160,10 @@ export const requirePreviousMachinesGone = async (
   const isGone = async ({ name }: MachineSpec): Promise<boolean> =>
     !(await previous.responds(name)) || !(await hasClusterParts(name))
 
-  const gone = await Promise.all(previous.machines.map(isGone)).finally(() =>
+  const isMachineGone = await Promise.all(previous.machines.map(isGone)).finally(() =>
     previous.target.fleet.close(),
   )
-  throwIfProblems(reportHostsNotInFile(previous.machines.filter((_, i) => !gone[i])))
+  throwIfProblems(reportHostsNotInFile(previous.machines.filter((_, i) => !isMachineGone[i])))
 }
 
 /** The phases that remove previous machines. */

@@ -1,3 +1,7 @@
+// What `apply` does, from top to bottom, for both its plan and its run. A change has one or more
+// rounds. Each round is a pass through the stages in `buildApplyTree`, and each stage is a group of
+// phases (plan/phases.ts).
+
 import { lifetimes } from '../../../config/lifetimes.js'
 import { contributeAddons } from '../../../features/addons/operate/scope.js'
 import { withEncryptionRounds } from '../../../features/encryption/operate/phases.js'
@@ -34,8 +38,6 @@ import { backupBeforeVersion } from '../versions/kubernetes.js'
 import type { ApplyScope, BuildOptions, Round } from './round.js'
 import { buildClusterFileRounds } from './split-change.js'
 
-// What `apply` does, from top to bottom, for both its plan and its run.
-
 /** The rounds of a change. Most changes have one. */
 const buildRounds = async (
   context: ChangeContext,
@@ -69,7 +71,7 @@ export const buildApplyTree = async (
   checks: ChecksWorkOptions,
   options: BuildOptions,
 ): Promise<StepTree> => {
-  const { previous, restore, absent = [] } = options
+  const { previous, restore, absent: unreachableMachines = [] } = options
   const tree = buildStepTree([
     removePreviousMachines(session, previous), // drain and remove the machines that have left the file
     await buildTakeoverContribution(session), // set the user's files aside, hand the load balancers over
@@ -87,18 +89,19 @@ export const buildApplyTree = async (
     await smokeTestNewBinaries(session, options), // test each upgraded node, and stop if it fails
     core.etcdMembers, // promote learners, remove previous members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, kubeadm's records
-    await contributeProxyCleanup(session), // remove its rules
+    await contributeProxyCleanup(session), // remove kube-proxy's leftover rules
     await reregisterDeletedNodes(session, options), // register them again
     await contributeAddons(session, options), // built-in ones, manifests, charts
     await contributeHardening(session), // Pod Security for namespaces, file permissions
     restore ?? {}, // only `restore`: replace the data of etcd
-    absent.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
+    unreachableMachines.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
   ])
 
-  const leftOut = session.cluster.machines.filter(
-    ({ name }) => absent.includes(name) || session.toleratedFailures?.workers.includes(name),
+  const skippedMachines = session.cluster.machines.filter(
+    ({ name }) =>
+      unreachableMachines.includes(name) || session.toleratedFailures?.workers.includes(name),
   )
-  return { ...tree, leftOut, isDowngrade: await isDowngrade(session, restore) }
+  return { ...tree, leftOut: skippedMachines, isDowngrade: await isDowngrade(session, restore) }
 }
 
 /** Calls `work` with the rounds, and closes the connections to the machines that leave. */

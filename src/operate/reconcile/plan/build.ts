@@ -1,3 +1,7 @@
+// Plans (`planCluster`) or runs (`buildCluster`) one round of `apply`: a single pass through the
+// phases in apply-tree.ts. A run is recorded as "intended" before its first step, and as "applied"
+// after its last.
+
 import { replaceFile } from '../../../base/atomic-file.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { checkUntilStable } from '../../../check/run-checks.js'
@@ -72,7 +76,7 @@ const predictMemberRemovals = (
 export interface PlanAssumptions {
   /** The cluster after an earlier round. */
   running?: Cluster | undefined
-  /** The checks of the baseline. */
+  /** Health check results from just before the change, to reuse instead of checking again. */
   before?: readonly CheckResult[]
   /** The steps that prepare the round. */
   prepared?: readonly PlannedStep[]
@@ -83,7 +87,7 @@ export const planCluster = async (
   baseSession: Session,
   provider: Provider,
   options: BuildOptions = {},
-  { running, before = [], prepared }: PlanAssumptions = {},
+  { running, before: baselineChecks = [], prepared: preparationSteps }: PlanAssumptions = {},
 ): Promise<Plan> => {
   const session = await withAdopted(baseSession)
 
@@ -95,12 +99,12 @@ export const planCluster = async (
   const tree = await buildApplyTree(
     session,
     { provider, getImage },
-    { changed: () => false, onResults: () => {}, before },
+    { changed: () => false, onResults: () => {}, before: baselineChecks },
     options,
   )
 
   const predictedWork = running && predictMemberRemovals(running, session.cluster, options.previous)
-  return planTree(session, { ...tree, work: { ...tree.work, ...predictedWork } }, prepared)
+  return planTree(session, { ...tree, work: { ...tree.work, ...predictedWork } }, preparationSteps)
 }
 
 interface AcceptedPlan {
@@ -126,9 +130,17 @@ export const buildCluster = async (
   hasChanged: () => boolean,
   options: BuildOptions & AcceptedPlan = {},
 ): Promise<ClusterBuildResult> => {
-  const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons, settled } = options
+  const {
+    absent: unreachableMachines = [],
+    restore,
+    goal,
+    kubernetesDigest,
+    onAccepted,
+    addons,
+    settled: passedChecks,
+  } = options
   const session = await withAdopted(baseSession)
-  let checks = [...(settled ?? [])]
+  let checks = [...(passedChecks ?? [])]
 
   const recordChecks = (results: CheckResult[]): void => {
     checks = results
@@ -143,8 +155,9 @@ export const buildCluster = async (
   )
   await onAccepted?.()
 
-  // Certificates are created while the machines boot, because the CPU is idle then.
-  if (!settled) {
+  // Start rendering each machine's files now, so that certificates are created while the machines
+  // boot, because the CPU is idle then.
+  if (!passedChecks) {
     const { machines } = withoutMachines(session.cluster, session.toleratedFailures?.workers ?? [])
     for (const { name } of machines) session.ctx.desired(name).catch(fallBackTo(undefined))
   }
@@ -155,11 +168,13 @@ export const buildCluster = async (
 
   const outcome = await runTree(
     session,
-    { ...tree, isSettled: settled !== undefined },
+    { ...tree, isSettled: passedChecks !== undefined },
     options.plan,
   )
 
-  if (absent.length > 0) checks = await checkUntilStable(await getObserveOptions(session))
+  // With unreachable machines, the tree has no health check step, so run the checks once here.
+  if (unreachableMachines.length > 0)
+    checks = await checkUntilStable(await getObserveOptions(session))
   await recordAddonOutcome(session, outcome)
   await recordApplied(record)
   if (outcome.results.some(isPassedHealthCheck)) await endTakeover(session)

@@ -1,3 +1,6 @@
+// Plans the later rounds of a change (a round is one pass of `apply`). They start from a state that
+// does not exist yet and cannot be observed, so it is predicted from the earlier rounds.
+
 import { sha256 } from '../../../base/sha256.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
@@ -9,11 +12,12 @@ type FileDigests = Readonly<Record<string, string>>
 /** The plan of a round, and its predicted result, from which the next round is planned. */
 export interface Forecast {
   plan: Plan
-  /** The plan without its preparations. */
+  /** The plan without its preparation steps, such as a backup. */
   phases: Plan
   cluster: Cluster
   /** IDs of the steps that this round and the earlier ones run. */
   done: ReadonlySet<string>
+  /** The predicted digest of each file, by machine and path. */
   files: ReadonlyMap<string, FileDigests>
 }
 
@@ -66,6 +70,7 @@ export const withoutCompletedSteps = (
   changedMachines: ReadonlySet<string>,
 ): Plan => {
   const predictStep = (step: PlannedStep): PlannedStep => {
+    // `claims/hold`, the final health checks, runs in every round.
     if (step.state === 'done' || !completedIds.has(step.id) || step.id === 'claims/hold') {
       return step
     }
@@ -74,7 +79,8 @@ export const withoutCompletedSteps = (
       return { ...step, reason: 'its files change again' }
     }
 
-    // The static pods run with the configuration of the earlier round.
+    // The static pods run with the configuration of the earlier round, so their restart stays
+    // pending.
     if (step.id.startsWith('control-plane/start/') && step.interrupts?.length) return step
 
     const { reason: _reason, problem: _problem, interrupts: _interrupts, ...rest } = step
@@ -86,7 +92,7 @@ export const withoutCompletedSteps = (
 
 /** Plans a round that changes only the keys of these machines, in the earlier round's order. */
 export const planKeyOnlyRound = (earlierPlan: Plan, machines: readonly MachineSpec[]): Plan => {
-  const getsKeys = (name: string | undefined): boolean =>
+  const receivesKeys = (name: string | undefined): boolean =>
     machines.some((machine) => machine.name === name)
 
   const predictStep = ({
@@ -110,7 +116,8 @@ export const planKeyOnlyRound = (earlierPlan: Plan, machines: readonly MachineSp
 
     if (id === 'claims/hold') return { ...step, state: 'todo', reason: 'something changed' }
 
-    const readsKeys = /^(machines\/configure|control-plane\/start)\//.test(id) && getsKeys(machine)
+    const readsKeys =
+      /^(machines\/configure|control-plane\/start)\//.test(id) && receivesKeys(machine)
     if (!readsKeys && id !== 'hosted/declare') return { ...step, state: 'done' }
 
     return {
@@ -124,6 +131,6 @@ export const planKeyOnlyRound = (earlierPlan: Plan, machines: readonly MachineSp
   return {
     ...earlierPlan,
     steps: earlierPlan.steps.map(predictStep),
-    batches: earlierPlan.batches.filter((batch) => batch.machines.some(getsKeys)),
+    batches: earlierPlan.batches.filter((batch) => batch.machines.some(receivesKeys)),
   }
 }

@@ -1,3 +1,7 @@
+// Builds the plan of an `apply`. A change has several rounds (passes through all phases) if
+// machines join before others leave, or if keys rotate. The first round is planned from the
+// observed cluster, and each later one from a forecast of the round before.
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
 import { casExist } from '../../../pki/cas.js'

@@ -1,3 +1,6 @@
+// The types that describe an `apply`. It runs in one or more rounds: several if machines join
+// before others leave, or if keys rotate in phases.
+
 import type { AddonScope } from '../../../features/addons/operate/scope.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
@@ -18,7 +21,7 @@ export interface BuildOptions {
   absent?: readonly string[] | undefined
   /** The phases that a restore adds, and their work. */
   restore?: StepTree | undefined
-  /** The cluster is bootstrapped again with other data, as if it had never served. */
+  /** The cluster is bootstrapped again with the data of a backup, as if it were new. */
   replacesData?: boolean | undefined
   /** The final cluster, if this round applies an intermediate one. */
   goal?: Cluster | undefined

@@ -1,3 +1,7 @@
+// Splits a change into parts that keep the cluster available, for example by letting new machines
+// join before old ones leave. Each part has its own intermediate cluster spec, and becomes one
+// round: a full pass of `apply`.
+
 import { findMissingEtcdMembers } from '../../../config/immutable-fields.js'
 import { keptMachines, verifiesKubelets } from '../../../features/takeover/model.js'
 import { isTakeoverUnfinished } from '../../../features/takeover/operate/record.js'
@@ -49,12 +53,12 @@ const withNewMembers = async (
   const newMembers = movesEtcd ? findMissingEtcdMembers(running, desired) : []
   if (newMembers.length === 0) return undefined
 
-  const isGone = async (machine: MachineSpec): Promise<boolean> =>
+  const isLost = async (machine: MachineSpec): Promise<boolean> =>
     previous?.machines.some((other) => isSameMachine(machine, other)) === true &&
     !(await previous.responds(machine.name))
 
-  const gone = await Promise.all(running.machines.map(isGone))
-  const survivors = running.machines.filter((_, i) => !gone[i])
+  const isMachineLost = await Promise.all(running.machines.map(isLost))
+  const survivors = running.machines.filter((_, i) => !isMachineLost[i])
 
   const machines = survivors.map((machine): MachineSpec => {
     if (etcdMachines(running).includes(machine)) return machine
@@ -105,29 +109,31 @@ export const splitChange = async (
   target: Target,
   previous: PreviousCluster | undefined,
 ): Promise<ChangePart[]> => {
-  const [files, intended] = await Promise.all([
+  const [recordedSpecs, intended] = await Promise.all([
     readPossibleSpecs(target.state),
     readIntended(target.state),
   ])
-  const [running] = files
+  const [running] = recordedSpecs
 
-  // An unfinished restore gives the data to all members, wherever they are.
-  const grownCluster =
+  // An unfinished restore gives the data to all members, wherever they are, so none has to join
+  // first.
+  const clusterWithNewMembers =
     running && !intended?.restore
       ? await withNewMembers(withCurrentAccess(target.cluster, running), target.cluster, previous)
       : undefined
   const overlapCluster = previous && (await buildOverlapCluster(target, previous))
 
-  // The members may have joined before an interruption.
-  const movesEtcd = files.some((file) => getTopology(file) !== getTopology(target.cluster))
+  // The members may have joined before an interruption, so compare with every recorded spec.
+  const movesEtcd = recordedSpecs.some((spec) => getTopology(spec) !== getTopology(target.cluster))
 
   // New load balancers join before others lose the role. Otherwise, both would have the virtual IP.
-  const oldBalancers = findPreviousBalancers(files, target.cluster)
+  const oldBalancers = findPreviousBalancers(recordedSpecs, target.cluster)
   const movesBalancers =
-    oldBalancers.length > 0 && findNewBalancers(files, target.cluster).length > 0
+    oldBalancers.length > 0 && findNewBalancers(recordedSpecs, target.cluster).length > 0
 
   const joinParts: ChangePart[] = []
-  if (grownCluster) joinParts.push({ cluster: grownCluster, aim: 'new etcd members join' })
+  if (clusterWithNewMembers)
+    joinParts.push({ cluster: clusterWithNewMembers, aim: 'new etcd members join' })
   if (overlapCluster) {
     const aim = movesEtcd ? 'the API servers use the new etcd members' : 'the new machines join'
     joinParts.push({ cluster: overlapCluster, aim })

@@ -1,3 +1,6 @@
+// Runs one round of `apply`: a single pass through all phases. It also provides the bundles (the
+// binaries and images to install) and, for a lab, the machines' network.
+
 import { fallBackTo } from '../../../base/trace.js'
 import { predictOutages } from '../../../config/budget.js'
 import type { CheckResult } from '../../../model/check.js'
@@ -41,6 +44,7 @@ export interface ApplyResult {
   ms: number
   stages: StageTime[]
   checks: CheckResult[]
+  /** The outages that are predicted for failures of this cluster. */
   budget: ReturnType<typeof predictOutages>
   kubeconfigPath: string
   /** There was nothing to do. */
@@ -71,7 +75,7 @@ const prepareBundles = async (
   const { machines } = withoutMachines(cluster, toleratedFailures?.workers ?? [])
   const wasNeeded = await Promise.all(machines.map(prepareIfNeeded))
 
-  // The cached facts are stale by the time a bundle is ready.
+  // The cached facts are stale by the time a bundle is ready, so drop them.
   if (cluster.hosted || wasNeeded.includes(true)) {
     for (const { name } of cluster.machines) ctx.forget(name)
   }
@@ -79,7 +83,7 @@ const prepareBundles = async (
 
 /** What the parts of a running round share. */
 interface RoundRun extends Pick<ChangeContext<ApplyOptions>, 'target' | 'options' | 'baseline'> {
-  /** The steps that may run. A cluster that never served has no plan. */
+  /** The steps that may run. A cluster that has never been in service has no plan. */
   plan: Pick<Plan, 'steps'> | undefined
   bundles: Bundles
   progress: Progress
@@ -117,7 +121,7 @@ const runPreparations = async (
 ): Promise<StepResult[]> => {
   if (!round.preparations?.length) return []
 
-  // The rest of the round reuses the connections of this session.
+  // The rest of the round reuses the connections of this session, so it must not close them.
   const fleet = { ...target.fleet, close: async () => {} }
   const { results } = await withSession(
     { ...target, fleet },
@@ -172,7 +176,7 @@ const openRoundSession = async (
 }
 
 /** If the plan has no work and the checks have just passed, their results still count. */
-const findSettledChecks = ({
+const findReusableChecks = ({
   target,
   baseline,
   plan,
@@ -190,10 +194,10 @@ const runPhases = async (
 ): Promise<MeasuredRound> => {
   const { plan, bundles, progress } = run
   const { provider } = run.target
-  const settled = findSettledChecks(run)
+  const passedChecks = findReusableChecks(run)
 
   // This comes before the first change, because it can take minutes, or fail.
-  if (!provider.provisioner && !settled) await prepareBundles(session, bundles)
+  if (!provider.provisioner && !passedChecks) await prepareBundles(session, bundles)
 
   const machineSource = { provider, getImage: async () => toLabImage(await bundles.main()) }
   const kubernetesDigest = await bundles.kubernetesDigest()
@@ -203,7 +207,7 @@ const runPhases = async (
       ...buildOptions,
       kubernetesDigest,
       plan,
-      settled,
+      settled: passedChecks,
     }),
   )
 }
@@ -250,9 +254,9 @@ export const runRound = async (
   const { emit } = progress
   await provisioner?.validate(emit)
 
-  const recorded = await readRecordedDigest(state, cluster.kubernetesVersion)
+  const recordedDigest = await readRecordedDigest(state, cluster.kubernetesVersion)
   const forLab = provisioner !== undefined
-  const bundles = createBundles(target, { ...options, emit }, { forLab, recorded })
+  const bundles = createBundles(target, { ...options, emit }, { forLab, recorded: recordedDigest })
   const run: RoundRun = { target, options, baseline, plan, bundles, progress }
 
   const preparations = await runPreparations(run, round)

@@ -1,3 +1,6 @@
+// Validates the `extraArgs` in the cluster file before any machine changes, by passing them to the
+// real control plane and etcd binaries.
+
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../../config/finding.js'
 import { binaryByComponent, components } from '../../../render/part.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
@@ -9,7 +12,10 @@ const errorPatterns = [
   /^((?:flag provided but not defined|invalid (?:boolean )?value).*)/m,
 ]
 
-/** With --version, a component parses its flags and feature gates, and exits. */
+/**
+ * Returns the binary's error message, if it rejects the flags. With --version, it parses its flags
+ * and feature gates, and exits without starting.
+ */
 const findFlagError = async (
   run: RunBundleBinary,
   binary: string,
@@ -41,6 +47,7 @@ const findRejectedFlags = async (
       complaint: hideSecrets(errorMessage).join(' '),
       field: formatConfigPath(path),
     }),
+    // Point to the flag's name in the cluster file, not to its value.
     atKey: true,
   })
 
@@ -51,6 +58,7 @@ const findRejectedFlags = async (
     if (errorMessage) findings.push(toFinding([...fieldPath, flag[0]], errorMessage))
   }
 
+  // If each flag is valid alone, their combination is not, so report the whole field.
   return findings.length > 0 ? findings : [toFinding(fieldPath, firstError)]
 }
 

@@ -16,7 +16,9 @@ export const validateLowerQuota = async ({
   session,
 }: ChangeContext): Promise<Problem[]> => {
   const quota = getEtcdQuotaBytes(target.cluster)
-  if (!baseline.served || !baseline.files.some((file) => getEtcdQuotaBytes(file) > quota)) return []
+  const { served: isInService, files: recordedSpecs } = baseline
+  const lowersQuota = isInService && recordedSpecs.some((spec) => getEtcdQuotaBytes(spec) > quota)
+  if (!lowersQuota) return []
 
   const { ctx } = await session()
   const databases = await Promise.all(

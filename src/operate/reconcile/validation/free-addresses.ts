@@ -22,7 +22,7 @@ export const validateAddresses = async ({
   const { cluster } = baseline
   const applied = baseline.applied?.cluster
 
-  // Preflight tests the address of a cluster that does not serve yet.
+  // Skip a cluster that is not in service yet, because preflight tests its address.
   if (!applied || !baseline.served || !hasVirtualIp(cluster)) return []
 
   // If the cluster had no virtual IP, a control plane sends the probe. It cannot tell whether a

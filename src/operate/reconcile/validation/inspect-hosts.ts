@@ -1,3 +1,6 @@
+// Runs the preflight checks (src/preflight) on hosts that are about to join a cluster. A "member"
+// is a host that already belongs to it, and "leftovers" are files from an earlier installation.
+
 import { describeError } from '../../../base/describe-error.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { readDataClusterId } from '../../../etcd/cluster-id.js'
@@ -68,7 +71,7 @@ const acceptOwnEtcdData = async (
 const evaluateRules = (
   cluster: Cluster,
   facts: ReadonlyMap<string, HostFacts>,
-  failures: Awaited<ReturnType<typeof testHostConnections>>,
+  connectionFailures: Awaited<ReturnType<typeof testHostConnections>>,
   allowUntestedOs: boolean,
 ): Problem[] => {
   const problems: Problem[] = []
@@ -84,7 +87,11 @@ const evaluateRules = (
     )
   }
 
-  problems.push(...commonRules.flatMap((rule) => rule({ cluster, facts: orderedFacts, failures })))
+  problems.push(
+    ...commonRules.flatMap((rule) =>
+      rule({ cluster, facts: orderedFacts, failures: connectionFailures }),
+    ),
+  )
   return problems
 }
 
@@ -103,7 +110,7 @@ export const inspectHosts = async (
     cluster.machines.some((machine) => isSameMachine(adopted, machine)),
   )
   const members = new Set([...ownedHosts, ...adoptedMachines.map(({ name }) => name)])
-  const isNew = members.size === 0
+  const isNewCluster = members.size === 0
 
   const facts = new Map<string, HostFacts>()
   const unreachable = new Map<string, Problem>()
@@ -111,7 +118,7 @@ export const inspectHosts = async (
   const gatherFacts = async (spec: MachineSpec): Promise<void> => {
     try {
       const machine = fleet.machine(spec.name)
-      const options = { isNew, signal, programs: listPackagedBinaries(cluster, spec) }
+      const options = { isNew: isNewCluster, signal, programs: listPackagedBinaries(cluster, spec) }
       facts.set(spec.name, await gatherPreflightFacts(cluster, spec, machine, options))
     } catch (error) {
       signal.throwIfAborted()
@@ -124,7 +131,7 @@ export const inspectHosts = async (
   )
   await Promise.all(newHosts.map(gatherFacts))
 
-  // A member may have responded too slowly to be identified earlier.
+  // A member may have responded too slowly to be identified earlier, so recognise it by its CA now.
   const clusterCAs = await readClusterCADigests({ state })
   for (const [name, { owner }] of facts) {
     if (owner && clusterCAs.includes(owner.authority)) {
@@ -134,10 +141,10 @@ export const inspectHosts = async (
   }
 
   await acceptOwnEtcdData({ cluster, fleet }, facts, members)
-  const failures = await testHostConnections(cluster, fleet, facts, members)
+  const connectionFailures = await testHostConnections(cluster, fleet, facts, members)
   const problems = [
     ...unreachable.values(),
-    ...evaluateRules(cluster, facts, failures, allowUntestedOs),
+    ...evaluateRules(cluster, facts, connectionFailures, allowUntestedOs),
   ]
 
   const getStatus = (name: string): HostResult['status'] => {

@@ -1,3 +1,5 @@
+// Validates `controlPlane.patches` with `kubeadm init --dry-run`, before any machine changes.
+
 import { basename } from 'node:path'
 import { errorAt } from '../../../config/finding.js'
 import { getTiming } from '../../../config/timing.js'
@@ -27,7 +29,7 @@ const findDryRunError = async (
   })
   const inputs = files.filter(({ path }) => isKubeadmInput(path))
 
-  // On a machine, the certificates add this annotation.
+  // On a machine, this annotation patch comes with the certificates, so add a stand-in for it.
   inputs.push(renderFilesPatch('kube-controller-manager', []))
 
   const toScratchFile = ({ path, content }: (typeof inputs)[number]): [string, string] => {
@@ -54,7 +56,7 @@ const findDryRunError = async (
     .replace(/^To see the stack trace.*/m, '')
     .replace(/^.*?^error:? (error execution phase \S+ )?/ms, '')
 
-  // kubeadm quotes the whole manifest.
+  // kubeadm quotes the whole manifest, so cut it out and keep the end of the message.
   const shortMessage = message
     .replace(/\{".*\}/, '...')
     .trim()

@@ -1,3 +1,6 @@
+// Validates the user's kubelet and kube-proxy settings before any machine changes. It runs the real
+// binaries so that they exit after validation, and maps their errors to cluster file fields.
+
 import type { Mapping } from '../../../base/merge.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../../config/finding.js'
 import { findSettingAt } from '../../../config/owned-fields.js'
@@ -158,7 +161,7 @@ const validateComponent = async (cluster: Cluster, component: Component): Promis
   return findings
 }
 
-/** Has the kubelet and kube-proxy binaries validate the user's settings. Neither starts serving. */
+/** Returns the settings that the kubelet or kube-proxy rejects. */
 export const validateNodeComponents: Validator = async (cluster, run) => {
   // Nodes with the same kubelet settings need only one run.
   const configuredNodes = nodes(cluster).filter((machine) => cluster.kubelet ?? machine.kubelet)

@@ -1,3 +1,7 @@
+// Handles unapplied edits of the cluster file when a command has another purpose, such as renewing
+// certificates: the command either applies them with a warning, or leaves them out. `applied` is
+// the last completed change, and `intended` an unfinished one.
+
 import { listChangedFields } from '../../../config/changed-fields.js'
 import { isTakeoverUnfinished, readTakeover } from '../../../features/takeover/operate/record.js'
 import type { Cluster } from '../../../model/cluster.js'

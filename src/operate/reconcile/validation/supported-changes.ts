@@ -44,11 +44,11 @@ export const isDowngrade = async (
   { cluster, state }: Session,
   restore: StepTree | undefined,
 ): Promise<boolean> => {
-  const [files, versionRecord] = await Promise.all([
+  const [recordedSpecs, versionRecord] = await Promise.all([
     readPossibleSpecs(state),
     readVersionRecord(state),
   ])
-  const [applied] = files
+  const [applied] = recordedSpecs
   if (!applied) return false
 
   const to = cluster.kubernetesVersion
@@ -59,7 +59,9 @@ export const isDowngrade = async (
 
   // An unfinished change may have added control planes. They are downgraded with the others.
   const isNew = (machine: MachineSpec): boolean =>
-    !files.some((file) => controlPlanes(file).some((other) => isSameMachine(machine, other)))
+    !recordedSpecs.some((spec) =>
+      controlPlanes(spec).some((other) => isSameMachine(machine, other)),
+    )
 
   const names = controlPlanes(cluster)
     .filter(isNew)

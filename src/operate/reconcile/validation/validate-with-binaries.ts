@@ -21,7 +21,10 @@ const validators: readonly Validator[] = [
 
 type ValidationContext = ChangeContext<PlanOptions & Partial<Pick<ApplyOptions, 'source'>>>
 
-/** The bundle is built only for a change that needs it anyway. */
+/**
+ * Finds a way to run the cluster's binaries. If they are not cached, their bundle is built only for
+ * a change that needs it anyway. Otherwise returns undefined.
+ */
 const findRunner = async ({
   target,
   options,
@@ -32,12 +35,12 @@ const findRunner = async ({
   const createsMachines = provider.provisioner !== undefined
   const needsBundle =
     createsMachines || !baseline.served || resolveVersionChange(baseline) !== undefined
-  const recorded = await readRecordedDigest(state, cluster.kubernetesVersion)
+  const recordedDigest = await readRecordedDigest(state, cluster.kubernetesVersion)
 
   const bundles = createBundles(
     target,
     { ...options, source: source ?? 'auto' },
-    { forLab: createsMachines, recorded },
+    { forLab: createsMachines, recorded: recordedDigest },
   )
 
   return bundles.getRunner({ onlyCached: !(source && needsBundle) })
@@ -58,7 +61,8 @@ export const validateWithBinaries = async (context: ValidationContext): Promise<
     return findings.flat()
   }
 
-  // A first pass only records which binaries would run. Most cluster files need none.
+  // A first pass only records which binaries would run. Most cluster files need none, and then no
+  // bundle is required.
   const requiredBinaries = new Set<string>()
   await validate(async (binary) => void requiredBinaries.add(binary))
   if (requiredBinaries.size === 0) return []

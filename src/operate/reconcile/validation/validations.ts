@@ -1,3 +1,6 @@
+// The validations that run before a cluster file is applied. `baseline.files[0]` is the spec of the
+// running cluster, if there is one.
+
 import { validateIpv6VirtualIp } from '../../../features/dual-stack/operate.js'
 import { validateEncryption } from '../../../features/encryption/operate/validate.js'
 import { validateHostedFiles } from '../../../features/hosted/operate/validate-files.js'

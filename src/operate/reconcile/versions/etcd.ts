@@ -1,3 +1,7 @@
+// Validates a change of etcd's minor version, and saves a backup before it. `applied` is the last
+// completed change and `intended` an unfinished one. A takeover is the adoption of a kubeadm
+// cluster.
+
 import {
   getEtcdMinor,
   minEtcdPatchForUpgrade,
@@ -15,10 +19,10 @@ import { refuseFailedChecks } from '../../change/guards/effects.js'
 import type { Preparation } from '../plan/round.js'
 
 /** Until a takeover is complete, the members may run another version than the cluster file says. */
-const mayChangeVersion = ({ cluster, files, takeover }: Baseline): boolean =>
+const mayChangeVersion = ({ cluster, files: recordedSpecs, takeover }: Baseline): boolean =>
   !cluster.etcd.external &&
   (isTakeoverUnfinished(takeover) ||
-    files.some((file) => getEtcdMinor(file) !== getEtcdMinor(cluster)))
+    recordedSpecs.some((spec) => getEtcdMinor(spec) !== getEtcdMinor(cluster)))
 
 const startsUpgrade = ({ cluster, applied, intended }: Baseline): boolean => {
   const lastRecord = intended ?? applied
@@ -81,7 +85,8 @@ export const validateEtcdVersion = async (context: ChangeContext): Promise<Probl
     getEtcdMinor(baseline.cluster),
   )
 
-  // A restore replaces the data, and can read a backup from the previous version.
+  // A restore replaces the data, and can read a backup from the previous version. So only a
+  // downgrade is refused.
   if (baseline.intent.kind === 'restore') {
     return refusals.filter(({ data }) => isNewer(String(data.version), String(data.to)))
   }

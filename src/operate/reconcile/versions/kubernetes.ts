@@ -1,3 +1,6 @@
+// Validates a change of the Kubernetes version, and saves a backup before it. The baseline is the
+// state of the cluster before the change.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { oldestKubeletMinor } from '../../../config/kubelet-versions.js'
@@ -53,7 +56,7 @@ export const validateVersionChange = async ({
   const isPatchUpgrade = minor === parseVersion(change.from).minor
   if (isPatchUpgrade) return []
 
-  // A guard refuses the upgrade of a cluster that is not healthy.
+  // Skip the API queries for an unhealthy cluster: a guard refuses its upgrade anyway.
   if (baseline.checks.length === 0 || listFailedChecks(baseline).length > 0) return []
 
   await warnOfDeprecatedRequests(connections?.apiServers.values() ?? [], minor, ctx.emit)
@@ -74,9 +77,9 @@ const backupStage: Stage = {
 export const backupBeforeVersion = ({ baseline, session }: ChangeContext): Preparation[] => {
   const change = resolveVersionChange(baseline)
   const { applied, intended, cluster } = baseline
-  const beginsRelease =
+  const replacesKeptBinaries =
     applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
-  const needsBackup = change ? !change.continues : beginsRelease
+  const needsBackup = change ? !change.continues : replacesKeptBinaries
   if (!needsBackup) return []
 
   const save: StepWork = {

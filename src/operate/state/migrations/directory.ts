@@ -1,3 +1,5 @@
+// Migrates the local state directory from the layout of earlier quorate versions.
+
 import {
   existsSync,
   mkdirSync,
@@ -93,7 +95,8 @@ const separateLab = (root: string, name: string): void => {
   const events = readTextIfExists(join(hosts.dir, journalFile))
   const isOnHosts = events.includes('"verb":"apply"')
 
-  // `up` wrote the marker only once it had the bundle, so a lab may be missing it.
+  // `up` wrote the marker only once it had the bundle, so a lab may be missing it. The journal's
+  // commands (`verb`) then identify it.
   const isLab =
     existsSync(join(hosts.dir, labMarker)) ||
     (events.includes('"verb":"up"') && !isOnHosts && !existsSync(hosts.pki))

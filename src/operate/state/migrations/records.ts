@@ -1,3 +1,5 @@
+// Converts change records (change-record.ts) that earlier quorate versions wrote.
+
 import { withEtcdServices } from '../../../config/convert.js'
 import { previousTimings } from '../../../config/deprecated-values.js'
 import { readOrEmpty } from '../../../config/local-files.js'
