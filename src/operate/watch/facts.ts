@@ -53,10 +53,8 @@ export const getFreshness = (atMs: number, everyMs: number): Freshness => ({
 
 /** The last successful observation of a part, and the reason if the latest poll failed. */
 export interface Fact {
-  /** `seen` says when the part was observed, and when that becomes stale. */ last?: {
-    sight: PartObservation
-    seen: Freshness
-  }
+  /** `seen` says when the part was observed, and when that becomes stale. */
+  last?: { sight: PartObservation; seen: Freshness }
   failure?: string
 }
 
