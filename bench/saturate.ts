@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { cpus, loadavg, release } from 'node:os'
-import { type FailoverCounts, watchMoves } from '../src/operate/commands/watch-moves.js'
+import { countFailovers, type FailoverCounts } from '../src/operate/commands/count-failovers.js'
 import { measure } from './support/command.js'
 import { logDrillEvent } from './support/drills.js'
 import { report } from './support/figures.js'
@@ -49,7 +49,7 @@ const measureFailovers = (scratch: Scratch, minutes: number): Promise<void> =>
     let moves: FailoverCounts
 
     try {
-      moves = await watchMoves(file, minutes * 60_000, {
+      moves = await countFailovers(file, minutes * 60_000, {
         emit: logDrillEvent,
         signal: new AbortController().signal,
       })

@@ -22,13 +22,15 @@ try {
       console.log(`${check.verdict}  ${check.claim}: ${check.evidence}`)
     }
     console.log(
-      `${checks.filter((check) => check.verdict === 'True').length} of ${checks.length} claims hold`,
+      `${checks.filter((check) => check.verdict === 'True').length} of ${checks.length} checks pass`,
     )
   }
 } catch (error) {
-  for (const one of error instanceof AggregateError ? error.errors : [error]) {
+  for (const cause of error instanceof AggregateError ? error.errors : [error]) {
     console.error(
-      one instanceof ProblemError ? `${one.problem.code} ${JSON.stringify(one.problem.data)}` : one,
+      cause instanceof ProblemError
+        ? `${cause.problem.code} ${JSON.stringify(cause.problem.data)}`
+        : cause,
     )
   }
 

@@ -22,7 +22,7 @@ spec:
       containerLogMaxSize: 20Mi
   addons:
     metricsServer: true
-  # Mount network storage on all control planes and create this folder; quorate does not create it.
+  # Mount network storage on all control planes and create this directory; quorate does not create it.
   backup:
     folder: /mnt/backups/production
     everyHours: 4

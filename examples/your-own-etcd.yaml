@@ -20,7 +20,7 @@ spec:
         - https://10.99.0.15:2379
         - https://10.99.0.16:2379
         - https://10.99.0.17:2379
-      # Paths are relative to the folder of this file.
+      # Paths are relative to the directory of this file.
       caFile: etcd-ca.crt
       certFile: etcd-client.crt
       keyFile: etcd-client.key

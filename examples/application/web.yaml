@@ -31,7 +31,7 @@ spec:
           image: nginx:stable
           ports:
             - { name: http, containerPort: 80 }
-          # The Service sends requests only to pods that answer.
+          # The Service sends requests only to pods that respond.
           readinessProbe:
             httpGet: { path: /, port: http }
             periodSeconds: 2

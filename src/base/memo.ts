@@ -2,7 +2,7 @@ import { discardError } from './trace.js'
 
 export interface Memo<T> {
   (key: string): Promise<T>
-  forget(key: string): void
+  invalidateCache(key: string): void
   /** Updates a cached value. Does nothing if the value was not requested yet. */
   update(key: string, change: (value: T) => T): void
 }
@@ -23,7 +23,7 @@ export const memo = <T>(query: (key: string) => Promise<T>): Memo<T> => {
 
   const get = (key: string): Promise<T> => cache.get(key) ?? store(key, query(key))
   return Object.assign(get, {
-    forget: (key: string) => void cache.delete(key),
+    invalidateCache: (key: string) => void cache.delete(key),
     update: (key: string, change: (value: T) => T) => {
       const cached = cache.get(key)
       if (cached) store(key, cached.then(change))

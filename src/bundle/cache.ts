@@ -73,10 +73,10 @@ export interface Cache {
    * label.
    */
   scratch<T>(label: string, work: (dir: string) => Promise<T>, options?: ProduceOptions): Promise<T>
-  /** Deletes an artefact. If this is interrupted, `sweep` deletes the rest. */
+  /** Deletes an artefact. If this is interrupted, `removeLeftovers` deletes the rest. */
   remove(label: string): Promise<void>
   /** Removes the remains of killed builds, and old downloads. */
-  sweep(): Promise<void>
+  removeLeftovers(): Promise<void>
 }
 
 export const openCache = (root: string = cacheRoot()): Cache => {
@@ -129,7 +129,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       await rename(getPath(label), trashPath)
       await rm(trashPath, { recursive: true, force: true })
     },
-    sweep: async () => {
+    removeLeftovers: async () => {
       for (const name of await readdir(join(root, 'tmp')).catch(fallBackTo([]))) {
         // Names are LABEL.SUFFIX. If the label is locked, its build is still running.
         const lock = await tryProcessLock(lockName(root, name.replace(/\.[^.]*$/, '')))

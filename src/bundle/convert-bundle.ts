@@ -10,7 +10,7 @@ import type { ReadyBundle } from './bundle.js'
 import { toBundleSpec } from './bundle-spec.js'
 import { chooseSources } from './choose-source.js'
 import { getBinaryVersions } from './layer.js'
-import { withPause } from './pause.js'
+import { ensurePauseBinary } from './pause.js'
 import { type Pins, readSelectedPins } from './pins.js'
 import { contentKey, readReadyBundle, readyKey, writeReadyBundle } from './ready.js'
 import { ensureRootfs, rootfsLabel } from './rootfs.js'
@@ -152,7 +152,7 @@ export const convertBundle = async (
 
   // Reuse the pause binary, except from the oldest format (no `versions`), where it was different.
   const pauseLabel = previous.versions && previous.binaries.pause?.split('/')[1]
-  const labels = await withPause(
+  const labels = await ensurePauseBinary(
     new Map([
       ...reusableLabels,
       ...addedLabels,

@@ -11,7 +11,7 @@ import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.
 import type { BundleSpec } from './bundle-spec.js'
 import { type Cache, openCache } from './cache.js'
 import { chooseSources } from './choose-source.js'
-import { withPause } from './pause.js'
+import { ensurePauseBinary } from './pause.js'
 import { pinsDir, readPins, readSelectedPins } from './pins.js'
 import {
   contentKey,
@@ -62,7 +62,7 @@ export const ensureBundle = async (options: BundleOptions): Promise<Bundle> =>
 /** Like `ensureBundle`, but also returns how many artefacts had to be built. */
 export const prepareBundle = async (
   options: BundleOptions,
-): Promise<{ bundle: ReadyBundle; made: number }> => {
+): Promise<{ bundle: ReadyBundle; builtCount: number }> => {
   const pinsDirectory = options.pinsDir ?? pinsDir
   const cache = options.cache ?? openCache()
   const { kubernetesVersion, optional = [], processor, forLab = true, emit } = options
@@ -86,7 +86,7 @@ export const prepareBundle = async (
       options.folder !== undefined || (unpinned && options.source === 'releases')
     if (isExplicitChoice) await writeReadyBundle(cache.root, key, cachedBundle)
 
-    return { bundle: cachedBundle, made: countingCache.getBuiltCount() }
+    return { bundle: cachedBundle, builtCount: countingCache.getBuiltCount() }
   }
 
   const pins = await readSelectedPins(desired, pinsDirectory)
@@ -100,7 +100,7 @@ export const prepareBundle = async (
     : { isCached: false, sources: await chooseSources(requestedSource, pins, emit, options.signal) }
 
   await requireSpace(cache.root, options.neededBytes ?? coldBuildBytes)
-  await cache.sweep()
+  await cache.removeLeftovers()
 
   const plan = { desired, binaries, unpinnedLabels: unpinned?.labels, forLab, previous }
   try {
@@ -115,7 +115,7 @@ export const prepareBundle = async (
     )
 
     await writeReadyBundle(cache.root, key, bundle)
-    return { bundle, made: countingCache.getBuiltCount() }
+    return { bundle, builtCount: countingCache.getBuiltCount() }
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
   }
@@ -146,7 +146,7 @@ const startBuildTasks = (
     attemptContext: BundleBuildContext,
   ): Promise<ReadyBundle> => {
     const binaryLabels = new Map([...labels, ...(unpinnedLabels ?? [])])
-    const locations = { source, labels: await withPause(binaryLabels, attemptContext) }
+    const locations = { source, labels: await ensurePauseBinary(binaryLabels, attemptContext) }
     return assembleBundle(desired, locations, attemptContext, { forLab, previous })
   }
 

@@ -49,7 +49,7 @@ export const compilePause = async (
  * Compiles the pause binary unless `labels` (the cache directory of each binary) has one from a
  * release. Returns the labels including pause.
  */
-export const withPause = async (
+export const ensurePauseBinary = async (
   labels: BinaryLocations['labels'],
   { cache, emit, options }: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
 ): Promise<BinaryLocations['labels']> => {

@@ -110,7 +110,7 @@ const buildRootfs = async (
     showStage()
   }
 
-  const result = await runProcess(withParentDeathSignal(argv, { alone: true }), {
+  const result = await runProcess(withParentDeathSignal(argv, { inOwnNamespaces: true }), {
     timeoutMs: 900_000,
     allowFailure: true,
     onLine,

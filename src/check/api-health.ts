@@ -30,14 +30,14 @@ export const apiHealthChecks: readonly Check[] = [
     id: 'cluster/writes',
     description: 'no failed webhook blocks new objects',
     needs: ['writes'],
-    advice: true,
+    isAdvisory: true,
     evaluate: (_cluster, _observed, live) => expectNoFailures(live.blockedWrites, 'writes-blocked'),
   }),
   defineCheck({
     id: 'cluster/extensions',
     description: 'every aggregated API is available',
     needs: ['extensions'],
-    advice: true,
+    isAdvisory: true,
     evaluate: (_cluster, _observed, live) =>
       expectNoFailures(live.deadExtensions, 'aggregated-api-down'),
   }),
@@ -45,7 +45,7 @@ export const apiHealthChecks: readonly Check[] = [
     id: 'cluster/controllers',
     description: 'the scheduler and the controllers have the permissions for their work',
     needs: ['permissions'],
-    advice: true,
+    isAdvisory: true,
     evaluate: (_cluster, _observed, live) =>
       expectNoFailures(live.missingPermissions, 'controller-not-permitted'),
   }),
@@ -53,7 +53,7 @@ export const apiHealthChecks: readonly Check[] = [
     id: 'cluster/objects',
     description: 'all objects that quorate has created exist',
     needs: ['objects'],
-    advice: true,
+    isAdvisory: true,
     requires: [needsManagedFiles],
     evaluate: (_cluster, _observed, live) =>
       expectNoFailures(live.deletedObjects, 'objects-deleted'),
@@ -62,7 +62,7 @@ export const apiHealthChecks: readonly Check[] = [
     id: 'cluster/addons',
     description: 'the add-ons are ready',
     needs: ['addons'],
-    advice: true,
+    isAdvisory: true,
     applies: ({ addons }) => addons !== undefined,
     evaluate: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
   }),

@@ -28,7 +28,7 @@ const recentBackupCheck = defineCheck({
   id: 'backup/recent',
   description: 'the newest scheduled backup is recent',
   needs: ['backups'],
-  advice: true,
+  isAdvisory: true,
   applies: (cluster) => cluster.backup !== undefined,
   evaluate: ({ backup }, observed, { backups = [] }) => {
     const reports = backups.filter(

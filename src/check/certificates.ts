@@ -142,7 +142,7 @@ const leafFilesCheck = defineCheck({
   id: 'certificates/files',
   description: `all certificates on the nodes are valid for ${toDays(lifetimes.warnMs)} days or more, or as long as their CA`,
   needs: ['certificate-files'],
-  advice: true,
+  isAdvisory: true,
   evaluate: (cluster, observed, { certificateFiles: files = [] }) => {
     const nowMs = Date.parse(observed.at)
     const findings = nodes(cluster).map((node) =>
@@ -163,7 +163,7 @@ const caFilesCheck = defineCheck({
   id: 'certificates/authorities',
   description: `the certificate authorities are valid for ${toDays(lifetimes.warnCAMs)} days or more`,
   needs: ['certificate-files'],
-  advice: true,
+  isAdvisory: true,
   evaluate: (cluster, observed, { certificateFiles: files = [] }) => {
     const nowMs = Date.parse(observed.at)
     const findings = nodes(cluster).map((node) =>

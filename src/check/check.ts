@@ -48,7 +48,7 @@ export interface Check {
   /** Once the check has passed, a wait does not poll it again. */
   steady: boolean
   /** Reported by `check` and `status`, but no change, upgrade or drill waits for it. */
-  advice: boolean
+  isAdvisory: boolean
   /**
    * Whether only the user can repair a failure. A change does not wait for such a check if it was
    * already failing before the change.
@@ -69,7 +69,7 @@ interface CheckDefinition {
   uses?: readonly Part[]
   after?: readonly string[]
   steady?: boolean
-  advice?: boolean
+  isAdvisory?: boolean
   needsManualRepair?: (cluster: Cluster) => boolean
   applies?: (cluster: Cluster) => boolean
   requires?: readonly Condition[]
@@ -211,7 +211,7 @@ export const defineCheck = (definition: CheckDefinition): Check => ({
   uses: listOptionalParts(definition),
   after: definition.after ?? [],
   steady: definition.steady ?? false,
-  advice: definition.advice ?? false,
+  isAdvisory: definition.isAdvisory ?? false,
   needsManualRepair: definition.needsManualRepair ?? (() => false),
   applies: definition.applies ?? (() => true),
   requires: definition.requires ?? [],

@@ -12,7 +12,7 @@ const endpointNameCheck = defineCheck({
   id: 'endpoint/name',
   description: 'the server in the kubeconfig leads to the API',
   needs: ['endpoint-name'],
-  advice: true,
+  isAdvisory: true,
   applies: ({ endpoint }) => endpoint.name !== undefined,
   evaluate: ({ endpoint: { name = '' } }, _observed, { endpointName: lookup }) => {
     if (lookup?.isLab) {

@@ -391,7 +391,7 @@ const diskSpeedCheck = defineCheck({
   id: 'etcd/disk-speed',
   description: 'the disk of every etcd member stores changes within a second',
   needs: ['etcd-disks'],
-  advice: true,
+  isAdvisory: true,
   applies: (cluster) => !cluster.etcd.external,
   evaluate: (cluster, _observed, { etcdDisks = [] }) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
@@ -421,7 +421,7 @@ const diskSpaceCheck = defineCheck({
   id: 'etcd/disk-space',
   description: 'every etcd member has room for a second copy of its database',
   needs: ['machines', 'etcd'],
-  advice: true,
+  isAdvisory: true,
   applies: (cluster) => !cluster.etcd.external,
   evaluate: (cluster, observed) => {
     const findings = etcdMachines(cluster).map(({ name }) => {

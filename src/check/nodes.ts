@@ -62,7 +62,7 @@ const cloudCheck = defineCheck({
   id: 'nodes/cloud',
   description: 'the cloud controller manager has initialised every node',
   needs: ['nodes'],
-  advice: true,
+  isAdvisory: true,
   applies: hasCloudProvider,
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
@@ -174,7 +174,7 @@ const pressureCheck = defineCheck({
   id: 'nodes/pressure',
   description: 'no node lacks disk space, memory or process IDs',
   needs: ['nodes'],
-  advice: true,
+  isAdvisory: true,
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (!node.pressure) return findingUnknown(node.name)

@@ -83,4 +83,4 @@ export const listNotApplicableChecks = (cluster: Cluster): NotApplicable[] => {
 
 /** The checks that must pass before a cluster counts as up. */
 export const listRequiredChecks = (cluster: Cluster): Check[] =>
-  listChecks(cluster).filter((check) => !check.advice)
+  listChecks(cluster).filter((check) => !check.isAdvisory)

@@ -41,7 +41,7 @@ const startupCheck = defineCheck({
   id: 'machines/startup',
   description: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
-  advice: true,
+  isAdvisory: true,
   requires: [needsManagedFiles],
   evaluate: (cluster, _observed, live) => {
     const findings = inspectMachines(cluster, live, 'boot')
@@ -56,7 +56,7 @@ const upToDateCheck = defineCheck({
   id: 'machines/current',
   description: 'the running components of every machine match their files on disk',
   needs: ['startup', 'machines'],
-  advice: true,
+  isAdvisory: true,
   requires: [needsManagedFiles],
   evaluate: (cluster, observed, live) => {
     const findings = inspectMachines(cluster, live, 'stale').map((finding) => {

@@ -100,7 +100,7 @@ const unrestrictedCheck = defineCheck({
   description: 'no standby, maintenance mode or constraint restricts the virtual IP',
   needs: ['balancers'],
   // If a restriction keeps a balancer from taking over, `virtual-ip/standby` fails too.
-  advice: true,
+  isAdvisory: true,
   applies: decidesByMajority,
   requires: [needsManagedConfiguration],
   evaluate: (cluster, observed) => {
@@ -121,7 +121,7 @@ const encryptedCheck = defineCheck({
   id: 'virtual-ip/encrypted',
   description: 'the votes of the balancers are authenticated and encrypted',
   needs: ['balancers'],
-  advice: true,
+  isAdvisory: true,
   applies: decidesByMajority,
   requires: [needsManagedConfiguration],
   evaluate: (cluster, observed) => {

@@ -34,7 +34,7 @@ export interface HttpRequest extends CallOptions {
    */
   repeatable?: boolean
   /** The deadline starts again whenever a part of the response arrives. */
-  whileReceiving?: boolean
+  resetDeadlineOnData?: boolean
 }
 
 export interface HttpResponse {
@@ -131,7 +131,7 @@ export class HttpClient {
           throw new Error(`the response is larger than ${maxBodyBytes} bytes`)
         }
         parts.push(part)
-        if (options.whileReceiving) call.extendDeadline()
+        if (options.resetDeadlineOnData) call.extendDeadline()
       }
     } catch (error) {
       throw call.toCallError(error)

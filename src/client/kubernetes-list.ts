@@ -59,7 +59,7 @@ const readPage = async <T>(
     method: 'GET',
     path: `${collection}?${query}`,
     headers,
-    whileReceiving: true,
+    resetDeadlineOnData: true,
   })
 
   const page = parseJsonResponse<KubernetesList<T>>(response, http.endpoint, `GET ${collection}`)

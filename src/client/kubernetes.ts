@@ -63,7 +63,7 @@ export class KubernetesClient {
    * Returns the current certificate of this API server. Opens a new connection, because existing
    * connections and resumed TLS sessions return the certificate from before a renewal.
    */
-  async showCertificate(options: CallOptions = {}): Promise<PeerCertificate | undefined> {
+  async fetchCertificate(options: CallOptions = {}): Promise<PeerCertificate | undefined> {
     const freshClient = new KubernetesClient(this.#target)
     try {
       // Any request makes a TLS handshake.

@@ -5,7 +5,7 @@ import {
   balancerAddresses,
   balancerCountInRange,
   balancerRoleIsUsed,
-  oddBalancers,
+  warnOfEvenBalancers,
 } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
 import {
@@ -41,9 +41,9 @@ import { keptParts } from './rules/keep.js'
 import { labGateway } from './rules/lab.js'
 import { labelsAndTaints, metallbIsSchedulable } from './rules/labels.js'
 import {
+  etcdInternalOrExternal,
+  etcdMemberCountIsOdd,
   etcdNotMixed,
-  oddMembers,
-  oneEtcd,
   redundancy,
   rolesOnce,
   someControlPlane,
@@ -97,8 +97,8 @@ const rules: readonly Rule[] = [
   ...[
     someControlPlane,
     someEtcd,
-    oneEtcd,
-    oddMembers,
+    etcdInternalOrExternal,
+    etcdMemberCountIsOdd,
     stackedComplete,
     etcdNotMixed,
     redundancy,
@@ -112,7 +112,7 @@ const rules: readonly Rule[] = [
     oidcFlags,
     featureGates,
   ],
-  ...[balancerCountInRange, oddBalancers, balancerAddresses, balancerRoleIsUsed],
+  ...[balancerCountInRange, warnOfEvenBalancers, balancerAddresses, balancerRoleIsUsed],
   ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, metallbIsSchedulable],
   ...[zonesComplete, severalZones, rolesSpread, membersSpread, balancersSpread],
   ...[addressPools, dnsReplicas, labGateway],

@@ -18,7 +18,7 @@ export interface ApiAccess<Client extends NodeClient = NodeClient> {
    */
   api(deadlineMs: number): Promise<Client | undefined>
   /** Discards the current client, so that the next `api` call selects an API server again. */
-  forgetApi(): void
+  resetApiClient(): void
   signal?: AbortSignal
   /** For tests, so that they do not wait. */
   clock?: Clock
@@ -47,7 +47,7 @@ export const queryApiServer = async <T, Client extends NodeClient>(
   }
 
   const shouldRetry = (error: unknown): boolean => {
-    access.forgetApi()
+    access.resetApiClient()
     return isTransient(error, 409)
   }
 

@@ -16,7 +16,7 @@ const buildExpectations = (
   const fields: Partial<FaultRecord> = {}
 
   if (expects.holderStays && !takesBalancerDown) fields.holderStays = true
-  if (expects.splitIsTheFault) fields.splitExpected = true
+  if (expects.causesTwoHolders) fields.splitExpected = true
   if (expects.splitLimitMs !== undefined && affectsBalancer) {
     fields.splitLimitMs = expects.splitLimitMs
   }

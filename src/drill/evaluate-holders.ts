@@ -44,8 +44,9 @@ export const evaluateVipHolders = (
     splitLimitMs,
   } = record
   const { brokenMs: injectedMs, healedMs: revertedMs, toMs, redundancyBackMs = 0 } = record.moments
-  if (possibleHolders.length === 0 || injectedMs === undefined || toMs === undefined)
+  if (possibleHolders.length === 0 || injectedMs === undefined || toMs === undefined) {
     return undefined
+  }
 
   // The sides of a partition reconnect after the revert, which may take longer than clients need
   // to recover.

@@ -9,7 +9,7 @@ import type { Measurement } from './probes/measurement.js'
  * cannot outlive them.
  */
 export const createProbePathFault = (
-  { inForceWhen, goneWhen }: FaultSpec,
+  { activeWhen, revertedWhen }: FaultSpec,
   measurement: Measurement,
 ): ActiveFault => {
   const setPathCut = async (isCut: boolean): Promise<{ atMs: number }> => {
@@ -29,8 +29,8 @@ export const createProbePathFault = (
   return {
     prepare: async () => undefined,
     inject: () => setPathCut(true),
-    awaitEffect: () => buildProof(inForceWhen),
+    awaitEffect: () => buildProof(activeWhen),
     undo: () => setPathCut(false),
-    awaitUndone: () => buildProof(goneWhen),
+    awaitUndone: () => buildProof(revertedWhen),
   }
 }

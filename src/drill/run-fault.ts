@@ -373,7 +373,9 @@ export class FaultRun {
         (interval) => interval.toMs >= fromMs && interval.fromMs <= untilMs,
       ),
     }))
-    for (const blindSpot of measurement.blind()) record.notes.push(`not seen: ${blindSpot}`)
+    for (const blindSpot of measurement.listUnresponsiveSamplers()) {
+      record.notes.push(`not seen: ${blindSpot}`)
+    }
 
     record.state = 'done'
     await this.recorder.timeline(record)

@@ -31,7 +31,7 @@ export interface NodeAccess {
    * The kubelet's eviction threshold, in free bytes, for the disk of this directory. The kubelet
    * cannot free space by deleting a pinned image.
    */
-  evictsBelow(directory: string): Promise<number>
+  getEvictionThreshold(directory: string): Promise<number>
 }
 
 const uploadPath = '/var/lib/quorate/install/loaded-image.tar'
@@ -47,14 +47,14 @@ const minFreeBytes = 1024 ** 3
 
 /** Throws machine-disk-too-small. */
 const requireImageSpace = async (
-  { machine, evictsBelow }: NodeAccess,
+  { machine, getEvictionThreshold }: NodeAccess,
   { sizeBytes }: LoadedImage,
 ): Promise<void> => {
   await requireSpace(machine, {
     '/var/lib/quorate': { bytes: sizeBytes, reserveBytes: minFreeBytes },
     '/var/lib/containerd': {
       bytes: copiesInContainerd * sizeBytes,
-      reserveBytes: Math.max(minFreeBytes, await evictsBelow('/var/lib/containerd')),
+      reserveBytes: Math.max(minFreeBytes, await getEvictionThreshold('/var/lib/containerd')),
     },
   })
 }

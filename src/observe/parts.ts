@@ -153,7 +153,7 @@ const fetchServerCertificates = async (
 ): Promise<{ machine: string; peer: PeerCertificate }[]> => {
   const certificates = await Promise.all(
     [...ctx.connections.apiServers].map(async ([machine, client]) => {
-      const peer = await client.showCertificate(toCallOptions(ctx))
+      const peer = await client.fetchCertificate(toCallOptions(ctx))
       return peer ? [{ machine, peer }] : []
     }),
   )

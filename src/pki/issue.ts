@@ -385,7 +385,7 @@ export const issueLeaf = async (
   const usages = subject.usages.map((usage) =>
     usage === 'server' ? asn1.id_kp_serverAuth : asn1.id_kp_clientAuth,
   )
-  const endMs = subject.lasting
+  const endMs = subject.lastsAsLongAsCa
     ? Number.POSITIVE_INFINITY
     : nowMs + (subject.lifetimeMs ?? lifetimes.leafMs)
 

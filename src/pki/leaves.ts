@@ -56,7 +56,7 @@ const isCurrent = (
 
     // If the CA itself expires soon, its remaining time is sufficient.
     const minExpiryMs = Math.min(
-      subject.lasting ? Number.POSITIVE_INFINITY : nowMs + lifetimes.renewMs,
+      subject.lastsAsLongAsCa ? Number.POSITIVE_INFINITY : nowMs + lifetimes.renewMs,
       Date.parse(issuer.validTo),
     )
 
@@ -176,7 +176,7 @@ const openStoredLeaves = (
 
     // For a reader, a valid certificate is sufficient, even if the next change issues one that
     // lasts longer.
-    const requiredSubject = mode === 'read' ? { ...subject, lasting: false } : subject
+    const requiredSubject = mode === 'read' ? { ...subject, lastsAsLongAsCa: false } : subject
     if (pair && isCurrent(pair, requiredSubject, ca, nowMs(), sinceMs)) return pair
 
     // Read-only commands issue their own credentials in memory. The exception is the admin

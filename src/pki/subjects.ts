@@ -29,7 +29,7 @@ export interface Subject {
    * Whether the certificate is valid as long as its CA. Used if nothing on the machine can renew
    * it.
    */
-  lasting?: boolean
+  lastsAsLongAsCa?: boolean
 }
 
 /** kubeadm's group of administrators. Its binding to cluster-admin can be removed. */
@@ -99,7 +99,7 @@ export const etcdClientSubject = (cluster: Cluster): Subject => ({
   commonName: 'kube-apiserver-etcd-client',
   authority: 'etcd/ca',
   usages: ['client'],
-  lasting: getTopology(cluster) !== 'stacked',
+  lastsAsLongAsCa: getTopology(cluster) !== 'stacked',
 })
 
 /**
@@ -107,7 +107,7 @@ export const etcdClientSubject = (cluster: Cluster): Subject => ({
  * have both usages.
  */
 export const etcdSubjects = (machine: MachineSpec): Record<string, Subject> => {
-  const common = { authority: 'etcd/ca' as const, lasting: !hasEtcdPod(machine) }
+  const common = { authority: 'etcd/ca' as const, lastsAsLongAsCa: !hasEtcdPod(machine) }
   const member: Subject = {
     commonName: machine.name,
     usages: ['server', 'client'],
@@ -133,21 +133,21 @@ export const etcdSubjects = (machine: MachineSpec): Record<string, Subject> => {
  */
 export const leaseHolderSubjects = (machine: MachineSpec): Record<string, Subject> => {
   const names = [machine.name, 'localhost', machine.address, '127.0.0.1']
-  const lasting = true
+  const lastsAsLongAsCa = true
   return {
     'controller-manager/server': {
       commonName: 'kube-controller-manager',
       authority: 'ca',
       usages: ['server'],
       names,
-      lasting,
+      lastsAsLongAsCa,
     },
     'scheduler/server': {
       commonName: 'kube-scheduler',
       authority: 'ca',
       usages: ['server'],
       names,
-      lasting,
+      lastsAsLongAsCa,
     },
   }
 }
@@ -185,7 +185,7 @@ export const kubeletSubjects = (machine: MachineSpec): { client: Subject; server
       ...identity,
       usages: ['server'],
       names: [machine.name, ...nodeAddresses(machine)],
-      lasting: true,
+      lastsAsLongAsCa: true,
     },
   }
 }

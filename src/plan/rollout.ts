@@ -46,7 +46,7 @@ export interface ServingState {
    * Machines that gain or lose their etcd member. Meanwhile, the member list differs from the
    * cluster file.
    */
-  movedMembers: readonly string[]
+  etcdRoleChanges: readonly string[]
 }
 
 /** Machines that change together, and the checks that must pass first (empty for no gate). */
@@ -78,7 +78,7 @@ const isUnobserved = (machine: string, state: ServingState): boolean =>
   state.unobserved?.includes(machine) === true
 
 const listGateChecks = (cluster: Cluster, rollout: Rollout, state: ServingState): string[] => {
-  const baseChecks = state.movedMembers?.length
+  const baseChecks = state.etcdRoleChanges?.length
     ? rollout.gate.filter((check) => check !== 'etcd/members')
     : rollout.gate
   const endpointChecks = state.replacesEndpoint ? [] : rollout.endpointGate

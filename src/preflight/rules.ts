@@ -43,4 +43,9 @@ export const rules: readonly Rule[] = [
 ]
 
 /** The preflight rules that compare the hosts with each other. */
-export const commonRules: readonly CrossHostRule[] = [clocks, identity, packetSizes, reachability]
+export const crossHostRules: readonly CrossHostRule[] = [
+  clocks,
+  identity,
+  packetSizes,
+  reachability,
+]

@@ -174,7 +174,7 @@ export const updateBalancerPackages: StepWork = {
       },
     )
 
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
     if (exit !== 0) throw createUpdateError(machine, stderr)
   },
 }

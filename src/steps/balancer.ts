@@ -11,7 +11,6 @@ import { balancerWatchUnits, listBalancerWatchUnits } from '../render/balancer-w
 import { interimProxyUnit } from '../render/haproxy.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
-import { createVipSite, listBalancerNames, listReachableBalancers } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { recordPath } from './edits/last-written.js'
 import { stopInterimProxy } from './interim-proxy.js'
@@ -24,6 +23,7 @@ import {
   runsForCluster,
   toActiveUnitStates,
 } from './units.js'
+import { createVipContext, listBalancerNames, listReachableBalancers } from './vip-context.js'
 import { findPreviousVipManagers } from './virtual-ip.js'
 
 /** These proxies listen on the same port, so only one of them can run. */
@@ -85,7 +85,7 @@ const startUnits = async (
   const target = ctx.fleet.machine(machine)
   const { exit, stderr } = await target.sh(script, { timeoutMs: 60_000, allowFailure: true })
   if (exit !== 0) {
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
     throw problemError(
       'balancer-start-failed',
       { units: unitList, stderr: stderr.trim().slice(-400) },
@@ -93,8 +93,8 @@ const startUnits = async (
     )
   }
 
-  if (conflictingProxies.length > 0) ctx.forget(machine)
-  else ctx.learn(machine, { units: toActiveUnitStates(units) })
+  if (conflictingProxies.length > 0) ctx.invalidateCache(machine)
+  else ctx.updateCachedFacts(machine, { units: toActiveUnitStates(units) })
 }
 
 /**
@@ -134,8 +134,8 @@ export const startBalancer: StepWork = {
 
     for (const balancer of await listReachableBalancers(ctx, [machine])) {
       await manager.changes
-        .start(createVipSite(ctx, manager), balancer)
-        .finally(() => ctx.forget(machine))
+        .start(createVipContext(ctx, manager), balancer)
+        .finally(() => ctx.invalidateCache(machine))
     }
   },
 }
@@ -186,7 +186,7 @@ export const retireBalancer: StepWork = {
 
     for (const manager of managersToRetire) {
       await manager.changes.retire(
-        createVipSite(ctx, manager),
+        createVipContext(ctx, manager),
         await listReachableBalancers(ctx, [machine]),
         [],
       )
@@ -197,6 +197,6 @@ export const retireBalancer: StepWork = {
       await ctx.fleet.machine(machine).sh(script, { timeoutMs: 60_000 })
     }
 
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }

@@ -157,7 +157,7 @@ export const uploadBinaries: StepWork = {
     if (!ctx.upload) throw problemError('programs-missing', {}, { machine })
 
     await ctx.upload(machine)
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }
 
@@ -270,6 +270,6 @@ export const installBinaries: StepWork = {
       stamp: stampPath('bundle'),
     })
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 60_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }

@@ -43,15 +43,15 @@ export interface StepContext {
   emit: Emit
   signal?: AbortSignal
 
-  /** Facts of one machine, collected in one round trip on first use and cached until `forget`. */
+  /** Facts of one machine, collected in one round trip on first use and cached until `invalidateCache`. */
   facts(machine: string): Promise<MachineFacts>
   /** Drops the cached facts of a machine. A step calls this after changing the machine. */
-  forget(machine: string): void
+  invalidateCache(machine: string): void
   /**
    * Updates the cached facts with the result of a step: file digests and unit states. A step that
-   * does not know its result calls `forget` instead.
+   * does not know its result calls `invalidateCache` instead.
    */
-  learn(
+  updateCachedFacts(
     machine: string,
     changes: { files?: Record<string, string>; units?: Record<string, string> },
   ): void
@@ -79,7 +79,7 @@ export interface StepContext {
    */
   api(deadlineMs: number): Promise<KubernetesClient | undefined>
   /** Makes the next request select an API server again. Used when the current one is too slow. */
-  forgetApi(): void
+  resetApiClient(): void
 
   /**
    * Clients for every etcd member in the cluster file, or for the user's own etcd. Empty in a plan

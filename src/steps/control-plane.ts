@@ -353,8 +353,8 @@ const restart = async (
   await requireStartable(target, outputs)
 
   // A file whose edits are now in the cluster file loses only comments, so it gets no warning.
-  const outputsWithWarning = outputs.filter(({ isExpressed }) => !isExpressed)
-  const outputsWithoutWarning = outputs.filter(({ isExpressed }) => isExpressed)
+  const outputsWithWarning = outputs.filter(({ isEditInClusterFile }) => !isEditInClusterFile)
+  const outputsWithoutWarning = outputs.filter(({ isEditInClusterFile }) => isEditInClusterFile)
   await setAsideFiles(ctx, machine, outputsWithWarning)
   await setAsideFiles({ ...ctx, emit: () => {} }, machine, outputsWithoutWarning)
 
@@ -425,7 +425,7 @@ const startOrRestart = async (
 
     await target.write([stamp.file])
   } finally {
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   }
 }
 

@@ -28,7 +28,7 @@ export const markDrained = async (ctx: StepContext, machine: string): Promise<vo
   await ctx.fleet
     .machine(machine)
     .write([{ path: drainedStamp, content: stampContent, mode: 0o600 }])
-  ctx.learn(machine, { files: { [drainedStamp]: sha256(stampContent) } })
+  ctx.updateCachedFacts(machine, { files: { [drainedStamp]: sha256(stampContent) } })
 }
 
 /**
@@ -97,7 +97,7 @@ export const uncordonAfterUpgrade: StepWork = {
     await unfence(ctx, machine)
     await uncordon(ctx, machine, cordonReasons.upgrade).finally(() => endTurn(ctx, machine))
     await ctx.fleet.machine(machine).sh(`rm -f ${drainedStamp}`)
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }
 

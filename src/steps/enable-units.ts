@@ -26,5 +26,5 @@ export const enableUnits = async (ctx: StepContext, machine: string): Promise<vo
 
   const script = `systemctl unmask --quiet ${units} && systemctl enable --quiet ${units}`
   await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
-  ctx.forget(machine)
+  ctx.invalidateCache(machine)
 }

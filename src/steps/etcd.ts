@@ -189,7 +189,7 @@ const joinRunningCluster = async (
   }
 
   // The cached facts are stale: a removed member has exited, and its unit does not restart it.
-  ctx.forget(spec.name)
+  ctx.invalidateCache(spec.name)
 }
 
 const bootstrapMember = async (
@@ -245,7 +245,9 @@ export const initialiseEtcd: StepWork = {
 
     const content = renderStampContent(ctx)
     await target.write([{ path: memberStamp, content, mode: 0o600 }])
-    ctx.learn(machine, { files: { [etcdWalPath]: 'present', [memberStamp]: sha256(content) } })
+    ctx.updateCachedFacts(machine, {
+      files: { [etcdWalPath]: 'present', [memberStamp]: sha256(content) },
+    })
   },
 }
 
@@ -265,7 +267,7 @@ export const startEtcd: StepWork = {
     const script =
       'systemctl enable --no-reload --quiet etcd.service; systemctl start --no-block etcd.service'
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }
 
@@ -363,6 +365,6 @@ export const removePreviousMember: StepWork = {
     const parameters = { data_dir: etcdDataDir, units, files: files.join(' '), stamp: memberStamp }
     const script = guestScript('etcd/remove-old-member.sh', parameters, 'faults/functions.sh')
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 120_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }

@@ -73,8 +73,8 @@ export const fence = async (
     }
 
     await power.powerOff(machine)
-    ctx.forget(machine)
-    ctx.forgetApi()
+    ctx.invalidateCache(machine)
+    ctx.resetApiClient()
   }
 
   ctx.emit({

@@ -13,8 +13,8 @@ import type { Problem } from '../model/problem.js'
 import type { Host } from '../virtual-ip/changes.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager } from '../virtual-ip/managers.js'
-import { createVipSite, toVipHost } from './balancer-site.js'
 import type { StepContext } from './context.js'
+import { createVipContext, toVipHost } from './vip-context.js'
 import { findTooFewBalancersProblem } from './virtual-ip.js'
 
 /** The fields of `LeavingMachines` (leave.ts) that are needed here. */
@@ -73,7 +73,7 @@ export const leaveVipManagers = async (
   const { machines, fleet, responds } = removal
 
   for (const manager of await listJoinedManagers(ctx, removal, name)) {
-    const vipContext = createVipSite(ctx, manager)
+    const vipContext = createVipContext(ctx, manager)
 
     const hostAt = async (address: string): Promise<Host | undefined> => {
       const leavingMachine = machines.find((machine) => machine.address === address)
@@ -84,6 +84,6 @@ export const leaveVipManagers = async (
     }
 
     await manager.changes.leave?.({ ...vipContext, hostAt }, toVipHost(fleet.machine(name)))
-    for (const balancer of balancers(ctx.cluster)) ctx.forget(balancer.name)
+    for (const balancer of balancers(ctx.cluster)) ctx.invalidateCache(balancer.name)
   }
 }

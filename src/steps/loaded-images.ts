@@ -18,7 +18,7 @@ export const buildImageStoreAccess = (
   machine: fleet.machine(machine),
   isLab: fleet.isLab,
   programs: `${uploadDir}/root/usr/local/bin`,
-  evictsBelow: async (directory) =>
+  getEvictionThreshold: async (directory) =>
     fleet.isLab
       ? 0
       : readEvictionThreshold(

@@ -13,7 +13,6 @@ import { backdateMs } from '../pki/issue.js'
 import { apiSocket } from '../render/api-socket.js'
 import { identityPath } from '../render/identity.js'
 import { managers } from '../virtual-ip/managers.js'
-import { isVipManagerFile } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { collectEffects } from './edits/compare.js'
 import { withRecords } from './edits/last-written.js'
@@ -63,6 +62,7 @@ import {
   type UnitAction,
 } from './units.js'
 import { listReplacedUserFiles, renderKeepCopiesScript } from './user-files.js'
+import { isVipManagerFile } from './vip-context.js'
 import { waitForNode } from './wait-for-node.js'
 
 /**
@@ -128,7 +128,7 @@ export const reachMachine: StepWork = {
     return blocker ? { state: 'blocked', problem: blocker } : { state: 'done' }
   },
   run: async (ctx, machine) => {
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
     // Throws an error with the cause: connection rejected, unknown host key, unknown user.
     await ctx.fleet.machine(machine).exec(['true'], { timeoutMs: 30_000 })
 
@@ -438,7 +438,7 @@ const activateFiles = async (
 
 const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
   // While other machines were changed, somebody may have edited this one.
-  if (await ctx.inService()) ctx.forget(machine)
+  if (await ctx.inService()) ctx.invalidateCache(machine)
   await enableUnits(ctx, machine)
 
   const [facts, desiredFiles] = await Promise.all([
@@ -471,12 +471,12 @@ const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
   const needsCleanUp = hasObsoleteFiles(facts) || unusedPaths.length > 0
   if (!needsActivation && !needsCleanUp) {
     const digests = writtenFiles.map(({ path, content }) => [path, sha256(content)])
-    return ctx.learn(machine, { files: Object.fromEntries(digests) })
+    return ctx.updateCachedFacts(machine, { files: Object.fromEntries(digests) })
   }
 
   await activateFiles(ctx, machine, facts, activation)
   await removePullFiles(ctx, machine, unusedPaths)
-  ctx.forget(machine)
+  ctx.invalidateCache(machine)
 }
 
 /**

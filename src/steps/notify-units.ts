@@ -165,7 +165,7 @@ export const notifyUnits = async (
     const failures = await rollBackUnitFiles(target, previousFiles, rollbackActions).catch(
       (error) => [describeError(error)],
     )
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
 
     const data = { unit, reason, log, files: previousFiles.map(({ path }) => path).join(', ') }
     if (failures.length > 0) {

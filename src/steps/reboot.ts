@@ -361,8 +361,8 @@ const runReboot = async (
   const deadline = new Date(Date.now() + bootTimeoutMs).toISOString().slice(11, 16)
   reportProgress(1, `waits for its return until ${deadline} UTC`)
   await waitForBoot(ctx, machine, request, isConfirmed)
-  ctx.forget(machine)
-  ctx.forgetApi()
+  ctx.invalidateCache(machine)
+  ctx.resetApiClient()
 
   if (!isNode(ctx, machine)) return
 

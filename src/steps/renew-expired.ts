@@ -118,7 +118,7 @@ export const renewExpiredCertificates: StepWork = {
       await target.sh('systemctl try-restart kubelet.service', { timeoutMs: 60_000 })
     }
 
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
     // If something else is wrong too, the next steps report it. They also give the certificates to
     // the pods of a hosted control plane.
     if (!ctx.cluster.hosted) await ctx.api(startTimeoutMs)

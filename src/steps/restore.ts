@@ -156,7 +156,7 @@ const stopAndReplaceData = async (
   if (controlPlanes(ctx.cluster).some((candidate) => candidate.name === machine)) {
     await writeFlagFiles(target, files, id)
   }
-  ctx.forget(machine)
+  ctx.invalidateCache(machine)
 }
 
 /** Writes the files that API server flags refer to. A replaced file is kept beside the new one. */

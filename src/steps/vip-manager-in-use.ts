@@ -73,6 +73,6 @@ export const withVipManagerGuard = (upload: StepWork): StepWork => ({
     if (!usage) return
 
     await ctx.fleet.machine(machine).sh(guestScript(usage.freeScript), { timeoutMs: 180_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 })

@@ -7,18 +7,20 @@ import { type Problem, problem } from '../model/problem.js'
 import type { Task } from '../virtual-ip/changes.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
-import {
-  compareVipManagerFiles,
-  createVipSite,
-  listBalancerNames,
-  listReachableBalancers,
-} from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { collectEffects } from './edits/compare.js'
 import type { StepStatus, StepWork } from './step.js'
+import {
+  compareVipManagerFiles,
+  createVipContext,
+  listBalancerNames,
+  listReachableBalancers,
+} from './vip-context.js'
 
 const invalidateBalancerFacts = (ctx: StepContext): void => {
-  for (const name of [...listBalancerNames(ctx), ...ctx.previousBalancers]) ctx.forget(name)
+  for (const name of [...listBalancerNames(ctx), ...ctx.previousBalancers]) {
+    ctx.invalidateCache(name)
+  }
 }
 
 const toStepStatus = (tasks: readonly (Task | undefined)[]): StepStatus => {
@@ -46,7 +48,7 @@ export const findPreviousVipManagers = async (ctx: StepContext): Promise<Virtual
 
 /** The problem that keeps balancers from leaving, if fewer would stay than the manager needs. */
 export const findTooFewBalancersProblem = (
-  { title, changes: { leastStaying: minimumCount } }: VirtualIpManager,
+  { title, changes: { minRemainingBalancers: minimumCount } }: VirtualIpManager,
   stayingCount: number,
 ): Problem | undefined =>
   stayingCount < minimumCount
@@ -61,7 +63,7 @@ const planIntroduction = async (ctx: StepContext): Promise<(Task | undefined)[]>
   const manager = getVipManager(ctx.cluster)
   if (!manager || !(await ctx.inService())) return []
 
-  return [await manager.changes.introduce?.(createVipSite(ctx, manager))]
+  return [await manager.changes.introduce?.(createVipContext(ctx, manager))]
 }
 
 /** Tells the running load balancers the addresses of new ones before those start. */
@@ -76,7 +78,7 @@ const planReleases = async (ctx: StepContext): Promise<(Task | undefined)[]> => 
 
   return Promise.all(
     runningManagers.map((manager) =>
-      manager.changes.release(createVipSite(ctx, manager), previousHosts),
+      manager.changes.release(createVipContext(ctx, manager), previousHosts),
     ),
   )
 }
@@ -105,13 +107,13 @@ const handOver = async (
   previousManager: VirtualIpManager,
   newManager: VirtualIpManager,
 ): Promise<void> => {
-  const previousContext = createVipSite(ctx, previousManager)
+  const previousContext = createVipContext(ctx, previousManager)
   const listPreviousHosts = async () =>
     (await previousContext.balancers()).filter(({ facts }) => previousManager.changes.isOn(facts))
 
   const names = (await listPreviousHosts()).map(({ name }) => name)
   const newHolders = await newManager.changes.claim(
-    createVipSite(ctx, newManager),
+    createVipContext(ctx, newManager),
     async (host) => {
       if (names.includes(host.name)) await previousManager.changes.stepAside(previousContext, host)
     },
@@ -148,7 +150,7 @@ export const settleVirtualIp: StepWork = {
       }
     }
 
-    const status = toStepStatus([await manager.changes.settle(createVipSite(ctx, manager))])
+    const status = toStepStatus([await manager.changes.settle(createVipContext(ctx, manager))])
     const unreachableNames = listBalancerNames(ctx).filter(
       (name) => !hosts.some((host) => host.name === name),
     )
@@ -170,6 +172,6 @@ export const settleVirtualIp: StepWork = {
     for (const previous of await findPreviousVipManagers(ctx)) {
       await handOver(ctx, previous, manager)
     }
-    await runTasks(ctx, [await manager.changes.settle(createVipSite(ctx, manager))])
+    await runTasks(ctx, [await manager.changes.settle(createVipContext(ctx, manager))])
   },
 }

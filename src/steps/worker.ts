@@ -17,6 +17,8 @@ export const startWorker: StepWork = {
 systemctl start containerd.service kubelet.service
 `
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 60_000 })
-    ctx.learn(machine, { units: toActiveUnitStates(['containerd.service', 'kubelet.service']) })
+    ctx.updateCachedFacts(machine, {
+      units: toActiveUnitStates(['containerd.service', 'kubelet.service']),
+    })
   },
 }

@@ -68,7 +68,7 @@ export interface VipChanges {
   /** Whether it runs on a machine for this cluster, or would after a boot. */
   isOn(facts: MachineFacts): boolean
   /** The minimum number of existing balancers that must remain, so that new ones can join them. */
-  leastStaying: number
+  minRemainingBalancers: number
   /** Prepares the existing balancers, before the files of any machine change. */
   introduce?: (context: VipContext) => Promise<Task | undefined>
   /** Stops the manager on machines that lose the balancer role, before any files change. */

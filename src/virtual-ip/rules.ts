@@ -3,8 +3,8 @@ import type { Problem } from '../model/problem.js'
 
 /** What a virtual IP manager (keepalived or Pacemaker) requires of a cluster file. */
 export interface VipRules {
-  fewestBalancers: number
-  mostBalancers: number
+  minBalancers: number
+  maxBalancers: number
   /** Whether `virtualRouterId` has an effect. */
   usesRouterIds: boolean
   /** Whether it can move `endpoint.ipv6Address` together with the virtual IP. */

@@ -33,7 +33,7 @@ describe('a cached result', () => {
     shouldFail = false
     expect(await get('a')).toBe(2)
 
-    get.forget('a')
+    get.invalidateCache('a')
     expect(await get('a')).toBe(3)
     expect(loadedKeys).toHaveLength(3)
   })

@@ -149,7 +149,7 @@ describe('produce', () => {
     )
     await runningBuild.waitForOutput('writing')
     await mkdir(join(root, 'tmp/other-2.abcdef'))
-    await openCache(root).sweep()
+    await openCache(root).removeLeftovers()
 
     const remainingNames = await readdir(join(root, 'tmp'))
     expect(remainingNames.some((name) => name.startsWith('other-2'))).toBe(false)

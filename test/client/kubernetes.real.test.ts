@@ -95,7 +95,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('a real API server', () =
         metadata: { name: 'a' },
       }),
     ).toBe('/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/a')
-    expect((await client.showCertificate())?.subject.CN).toBe('kube-apiserver')
+    expect((await client.fetchCertificate())?.subject.CN).toBe('kube-apiserver')
   })
 
   it('is not ready without etcd, and reports it', async () => {

@@ -88,7 +88,10 @@ const buildRootFilesystem = async (
     out,
   ]
 
-  await runProcess(withParentDeathSignal(argv, { alone: true }), { timeoutMs: 900_000, signal })
+  await runProcess(withParentDeathSignal(argv, { inOwnNamespaces: true }), {
+    timeoutMs: 900_000,
+    signal,
+  })
   await rm(directory, { recursive: true })
 }
 

@@ -119,7 +119,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
       const access = {
         api: async () => server.client,
-        forgetApi: () => {},
+        resetApiClient: () => {},
         clock: { nowMs: () => nowMs, sleep },
       }
 

@@ -273,7 +273,7 @@ describe('the faults of a cluster', () => {
     )
 
     for (const { id, expects, holdMs } of cuts) {
-      expect([expects.oneHolder, expects.splitIsTheFault], id).toEqual([true, undefined])
+      expect([expects.oneHolder, expects.causesTwoHolders], id).toEqual([true, undefined])
       expect(holdMs, id).toBeGreaterThan(moveMs)
     }
 

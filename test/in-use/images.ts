@@ -28,9 +28,12 @@ export const assembledImages = (script: string, ...args: string[]): Promise<stri
 
   return testCache.produce(`images-${computeCacheKey(texts, args, process.arch)}`, async (out) => {
     await installPackages('mmdebstrap', 'debian-archive-keyring', 'umoci')
-    await runProcess(withParentDeathSignal([packageFile(script), out, ...args], { alone: true }), {
-      timeoutMs: 900_000,
-    })
+    await runProcess(
+      withParentDeathSignal([packageFile(script), out, ...args], { inOwnNamespaces: true }),
+      {
+        timeoutMs: 900_000,
+      },
+    )
   })
 }
 

@@ -181,7 +181,7 @@ export const planSituation = ({ command, topology, balancer, isLab, hosts }): Ch
     passingChecks:
       inState('new', 'dead', 'impaired').some(isNode) || isMoving ? [] : oneByOne.podGate,
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
     ...(command === 'upgrade' ? { versionChange: 'upgrade' } : {}),
     ...(command === 'back' ? { versionChange: 'downgrade', nodesFirst: true } : {}),
   }

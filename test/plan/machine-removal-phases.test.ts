@@ -20,7 +20,7 @@ it('removes machines before the others delete their routes, and checks the other
     impaired: [],
     leaders: [],
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
   })
 
   const findPosition = (id: string): number => ordered.findIndex((slot) => slot.id === id)

@@ -20,7 +20,7 @@ const steadyState: ServingState = {
   impaired: [],
   leaders: [],
   replacesEndpoint: false,
-  movedMembers: [],
+  etcdRoleChanges: [],
 }
 
 const restarts = (...machines: string[]): ReadonlySet<string> =>

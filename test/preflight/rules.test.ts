@@ -6,7 +6,7 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import { type HostFacts, parseHostFacts } from '../../src/preflight/facts.js'
 import type { FailedConnection } from '../../src/preflight/rules/cross-host.js'
 import { disk, diskNeeds } from '../../src/preflight/rules/resources.js'
-import { commonRules, rules } from '../../src/preflight/rules.js'
+import { crossHostRules, rules } from '../../src/preflight/rules.js'
 import { largeDisk } from './large-disk.js'
 
 const cluster: Cluster = defaultCluster()
@@ -212,7 +212,7 @@ const findCrossHostProblems = (
     ),
   )
 
-  const problems = commonRules.flatMap((rule) => rule({ cluster, facts, failures }))
+  const problems = crossHostRules.flatMap((rule) => rule({ cluster, facts, failures }))
   return problems.map((problem) => [problem.machine, toProblemNames([problem])[0] ?? ''])
 }
 

@@ -164,7 +164,7 @@ it.skipIf(!bundle)(
       neededBytes: 0,
     } as const
 
-    const { bundle: next, made: builtCount } = await prepareBundle({
+    const { bundle: next, builtCount } = await prepareBundle({
       ...options,
       cache,
       emit: () => {},

@@ -19,7 +19,7 @@ const fakeCluster = (...results: (ApiResult | undefined)[]) => {
 
       return currentResult === undefined ? undefined : ({} as KubernetesClient)
     },
-    forgetApi: () => {
+    resetApiClient: () => {
       currentResult = undefined
     },
   } as unknown as StepContext

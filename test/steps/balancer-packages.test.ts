@@ -47,7 +47,7 @@ it('installs only packages of the load balancer with a newer version, not what t
   })
 
   await updateBalancerPackages.run(
-    { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext,
+    { cluster, fleet: { machine }, facts, invalidateCache: () => {} } as unknown as StepContext,
     'lb-1',
   )
 
@@ -82,7 +82,12 @@ describe('an update of Pacemaker', () => {
       written: balancerConfigPaths,
     })
 
-    const ctx = { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext
+    const ctx = {
+      cluster,
+      fleet: { machine },
+      facts,
+      invalidateCache: () => {},
+    } as unknown as StepContext
     return {
       ctx,
       updates: () =>

@@ -53,7 +53,7 @@ const restartControlPlane = async (change: Partial<Cluster> = {}): Promise<strin
       files: { [(await buildKubeadmStamp(ctx, 'm3'))?.file.path ?? '']: 'old' },
       units: {},
     }),
-    forget: () => {},
+    invalidateCache: () => {},
     fleet: { machine: () => ({ name: 'm3', address: '10.0.0.3', write: async () => [], sh }) },
   } as unknown as StepContext
 
@@ -203,7 +203,7 @@ it('a new version of etcd changes no other part of the configuration', async () 
     inService: async () => false,
     desired: async () => desired,
     facts: async () => ({ files: {}, units: {} }),
-    forget: () => {},
+    invalidateCache: () => {},
     fleet: {
       machine: () => ({
         address: '10.0.0.1',

@@ -27,7 +27,7 @@ const worker = (
   ({
     ...model.access,
     emit: ({ text }) => text && notes.push(text),
-    learn: () => {},
+    updateCachedFacts: () => {},
     fleet: { machine: () => ({ write: async () => [] }) },
     facts: async () => ({
       versions: { kubelet: from },

@@ -40,7 +40,7 @@ beforeEach(() => {
     facts: async () => ({ files: {} }),
     inService: async () => true,
     emit: () => {},
-    forget: () => {},
+    invalidateCache: () => {},
   }
 })
 

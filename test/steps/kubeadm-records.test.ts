@@ -43,7 +43,7 @@ const setUp = () => {
     cluster,
     fleet,
     api: async () => client,
-    forgetApi: () => {},
+    resetApiClient: () => {},
     desired: async () => [],
   } as unknown as StepContext
 

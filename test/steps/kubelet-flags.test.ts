@@ -23,7 +23,7 @@ const worker = (flag, bundleDigest, uploadedFiles = {}) => {
       units: {},
       versions: {},
     }),
-    forget: () => {},
+    invalidateCache: () => {},
     upload: async () => {},
     bundleDigest,
     bundleVersions: {},

@@ -75,8 +75,8 @@ const fakeHost = (
     }),
     desired: async () => desired,
     inService: async () => false,
-    forget: () => {},
-    learn: () => {},
+    invalidateCache: () => {},
+    updateCachedFacts: () => {},
   } as unknown as StepContext
 
   const configure = async (commands = Number.POSITIVE_INFINITY): Promise<string[]> => {

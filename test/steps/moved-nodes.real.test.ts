@@ -24,7 +24,7 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     return {
       cluster,
       api: async () => client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       emit: () => {},
     } as unknown as StepContext
   }

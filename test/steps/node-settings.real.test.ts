@@ -38,7 +38,7 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     ({
       cluster,
       api: async () => server.client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       emit: () => {},
       ...overrides,
     }) as unknown as StepContext

@@ -66,7 +66,11 @@ const fakeApiServer = () => {
   }
 
   const step = (cluster: Cluster) => {
-    const ctx = { cluster, api: async () => client, forgetApi: () => {} } as unknown as StepContext
+    const ctx = {
+      cluster,
+      api: async () => client,
+      resetApiClient: () => {},
+    } as unknown as StepContext
     return {
       state: async () => (await declareNodes.observe(ctx, '')).state,
       run: () => declareNodes.run(ctx, ''),

@@ -69,8 +69,8 @@ const fakeHost = () => {
     }),
     desired: async () => containerdFiles(load(spec).cluster, { lab: false, isHost: true }),
     inService: async () => true,
-    forget: () => {},
-    learn: () => {},
+    invalidateCache: () => {},
+    updateCachedFacts: () => {},
   })
 
   return Object.assign(host, {

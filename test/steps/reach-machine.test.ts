@@ -14,7 +14,7 @@ const reach = async (
 ): Promise<string> => {
   const ctx = {
     fleet: { isLab, machine: () => ({ exec: async () => {} }) },
-    forget: () => {},
+    invalidateCache: () => {},
     facts: async () => ({
       machine: 'w-1',
       reachable: true,

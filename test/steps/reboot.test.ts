@@ -68,7 +68,7 @@ const context = (): StepContext =>
     cluster,
     fleet,
     emit: () => {},
-    forget: () => {},
+    invalidateCache: () => {},
     inService: async () => false,
     etcd: [],
   }) as unknown as StepContext
@@ -260,7 +260,7 @@ it('reboots one worker first, then up to a third together', () => {
     impaired: [],
     leaders: [],
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
   })
 
   expect(batches.map((batch) => batch.machines.length)).toEqual([1, 1, 1, 1, 3, 3, 2])
@@ -280,7 +280,7 @@ it('reboots machines with the API one at a time, the etcd leader and the holder 
     impaired: [],
     leaders: ['lb-1', 'cp-2'],
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
   })
 
   expect(batches.map((batch) => batch.machines.join())).toEqual([

@@ -65,7 +65,7 @@ const setUp = async (days: number, { serves = false, clockSkewMs = 0, caDays = 4
     desired: () => issueFilesAt(Date.now()),
     inService: async () => true,
     api: async () => (serves ? {} : undefined),
-    forget: () => {},
+    invalidateCache: () => {},
   } as unknown as StepContext
 
   return {

@@ -37,7 +37,7 @@ const machine = (roles, removed, ctrExit = 0) => {
     cluster: { ...demo, loadBalancer: undefined, machines },
     fleet,
     facts: async () => ({ machine: 'm', files, units, versions }),
-    forget: () => {},
+    invalidateCache: () => {},
     bundleDigest: 'now',
     bundleVersions: versions,
   }

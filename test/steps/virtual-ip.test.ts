@@ -41,7 +41,7 @@ const setUp = (
         written: [keepalivedConfigPath],
       }
     },
-    forget: () => {},
+    invalidateCache: () => {},
     fleet: {
       machine: (name: string) => ({
         read: async (path: string) => (path === keepalivedConfigPath ? files.get(name) : undefined),

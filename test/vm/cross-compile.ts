@@ -34,7 +34,7 @@ export const crossCompileBinaries = async (localBundle: Bundle) => {
   const debian = await testCache.produce(`debian-${otherArch}`, async (out) => {
     await runProcess(
       withParentDeathSignal(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherArch], {
-        alone: true,
+        inOwnNamespaces: true,
       }),
       {
         timeoutMs: 1_800_000,

@@ -24,7 +24,7 @@ const operations: BundleOperations = {
     const startedMs = performance.now()
     const cache = openCache()
     const forLab = process.getuid?.() === 0 && canRunLocally(getBundleArchitecture(options))
-    const { made: builtCount } = await prepareBundle({
+    const { builtCount } = await prepareBundle({
       ...options,
       kubernetesVersion,
       cache,
@@ -68,8 +68,9 @@ const operations: BundleOperations = {
   verify: async ({ emit, signal }) => {
     const cache = openCache()
     const completeBundles = await listReadyBundles(cache.root)
-    if (completeBundles.length === 0)
+    if (completeBundles.length === 0) {
       return { checked: 0, problems: [problem('bundle-incomplete')] }
+    }
 
     // Bundles can share cache objects. Merge their lists to verify each object only once.
     const objects: Record<string, string> = Object.assign(

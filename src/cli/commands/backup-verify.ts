@@ -17,7 +17,7 @@ const restoreInLab = async (
   ])
 
   return withProgress('backup verify', context, input.flags.output, (run) =>
-    operations.proveBackup(backup, {
+    operations.testBackupRestore(backup, {
       ...run,
       signal: context.signal,
       source: 'auto',

@@ -58,7 +58,7 @@ export const recover = defineCommand({
     ])
     const file = resolveClusterFile(input.args[0], context)
     const survivingData = await withProgress('recover', context, input.flags.output, (run) =>
-      operations.validateRemains(file, { ...run, signal: context.signal }),
+      operations.inspectSurvivingEtcdData(file, { ...run, signal: context.signal }),
     )
 
     // Prompt before the progress view takes over the terminal.

@@ -10,7 +10,7 @@ export const balancerCountInRange: Rule = ({ cluster, wire }): Finding[] => {
   const manager = getVipManager(cluster)
   if (!manager || wire.spec.controlPlane?.hosted) return []
 
-  const { fewestBalancers: fewest, mostBalancers } = manager.rules
+  const { minBalancers: fewest, maxBalancers } = manager.rules
   const machines = balancers(cluster)
   const [firstBalancer] = machines
 
@@ -49,13 +49,13 @@ export const balancerCountInRange: Rule = ({ cluster, wire }): Finding[] => {
   if (machines.length === 1) {
     return [warningAt('single-balancer', path, { machine: firstBalancer.name })]
   }
-  if (machines.length <= mostBalancers) return []
+  if (machines.length <= maxBalancers) return []
 
-  const firstExcess = machines[mostBalancers] ?? firstBalancer
+  const firstExcess = machines[maxBalancers] ?? firstBalancer
   return [
     errorAt('too-many-balancers', machinePath(cluster.machines.indexOf(firstExcess), 'roles'), {
       count: machines.length,
-      most: mostBalancers,
+      most: maxBalancers,
     }),
   ]
 }
@@ -64,12 +64,12 @@ export const balancerCountInRange: Rule = ({ cluster, wire }): Finding[] => {
  * Warns of an even number of balancers where a majority is needed: it survives no more failures
  * than one fewer. Not an error, because replacing a balancer passes through an even count.
  */
-export const oddBalancers: Rule = ({ cluster }) => {
+export const warnOfEvenBalancers: Rule = ({ cluster }) => {
   const machines = balancers(cluster)
   const count = machines.length
   const last = machines.at(-1)
   const rules = getVipManager(cluster)?.rules
-  if (!rules || !last || count <= rules.fewestBalancers || count > rules.mostBalancers) return []
+  if (!rules || !last || count <= rules.minBalancers || count > rules.maxBalancers) return []
 
   const needed = neededBalancers(cluster, count)
   if (needed === neededBalancers(cluster, count - 1)) return []

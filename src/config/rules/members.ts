@@ -23,7 +23,7 @@ export const someEtcd: Rule = ({ cluster }) =>
     : [{ ...errorAt('no-etcd', ['spec', 'machines']), atKey: true }]
 
 /** spec.etcd.external and machines with the etcd role exclude each other. */
-export const oneEtcd: Rule = ({ cluster }) => {
+export const etcdInternalOrExternal: Rule = ({ cluster }) => {
   const members = etcdMachines(cluster)
   if (!cluster.etcd.external || members.length === 0) return []
 
@@ -40,7 +40,7 @@ export const oneEtcd: Rule = ({ cluster }) => {
 /**
  * Requires an odd number of etcd members, and warns of more than seven. Points at the last member.
  */
-export const oddMembers: Rule = ({ cluster }): Finding[] => {
+export const etcdMemberCountIsOdd: Rule = ({ cluster }): Finding[] => {
   const members = etcdMachines(cluster)
   const last = members.at(-1)
   if (!last || cluster.etcd.external) return []

@@ -161,7 +161,7 @@ export const balancersSpread: Rule = ({ cluster }) => {
   const areMembers = cluster.machines.every(
     ({ roles }) => roles.includes('balancer') === roles.includes('etcd'),
   )
-  if (!manager || balancerMachines.length < manager.rules.fewestBalancers || areMembers) return []
+  if (!manager || balancerMachines.length < manager.rules.minBalancers || areMembers) return []
 
   return findQuorumCriticalZones(
     cluster,

@@ -195,7 +195,7 @@ export const buildClusterDrawing = (snapshot: Snapshot, clock: Clock): Drawing =
     label: `Topology of ${snapshot.cluster.name}: ${endpoint.caption}. The table below has the same facts.`,
     endpoint,
     tiles,
-    noteOn: (zone) => {
+    getZoneStatus: (zone) => {
       const failing = tiles.filter((tile) => tile.zone === zone && tile.mark === 'bad').length
       return failing === 0 ? undefined : { mark: 'bad', text: `${failing} failing` }
     },

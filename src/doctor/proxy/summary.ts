@@ -3,8 +3,6 @@
 
 import type { Position } from '../finding.js'
 
-export type Place = Position
-
 /**
  * `address` is `*` for all addresses of the host. Either field is undefined if a variable hides
  * it.

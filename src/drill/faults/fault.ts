@@ -131,7 +131,7 @@ export interface Expectations {
    * The fault itself creates two holders of the virtual IP, so they do not count as a failure of
    * the cluster.
    */
-  splitIsTheFault?: true
+  causesTwoHolders?: true
   /**
    * If the victim is a balancer, it may be a second holder of the virtual IP for this long. By then
    * it must have detected that it is cut off.
@@ -193,8 +193,8 @@ export interface FaultSpec {
   victim: VictimRole
   mechanism: Mechanism
   /** Descriptions of the proofs that the fault is active and that it is gone. */
-  inForceWhen: string
-  goneWhen: string
+  activeWhen: string
+  revertedWhen: string
   /** Failure domains that are completely lost while the fault is active. */
   lost: (victims: readonly MachineSpec[], cluster: Cluster) => Domain[]
   /** Selects the formula for the longest outage that the fault should cause. */

@@ -10,7 +10,7 @@ import type { Expectations, FaultSpec } from './fault.js'
 import { listVictimCandidates } from './host-safety.js'
 
 const expectationsByHolderCount: Record<'two' | 'none', Expectations> = {
-  two: { splitIsTheFault: true, detectedByCheck: 'virtual-ip/one-holder' },
+  two: { causesTwoHolders: true, detectedByCheck: 'virtual-ip/one-holder' },
   none: {
     noHolder: true,
     detectedByCheck: 'virtual-ip/one-holder',
@@ -58,13 +58,13 @@ const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
     roles.includes('balancer'),
   ).length
   if (fault.victim === 'etcd leader and a follower') {
-    return colocatedBalancerCount > 1 ? withExpectations({ splitIsTheFault: true }) : fault
+    return colocatedBalancerCount > 1 ? withExpectations({ causesTwoHolders: true }) : fault
   }
   if (fault.victim !== 'etcd leader' || colocatedBalancerCount === 0) return fault
 
   const { highMs } = holderDeafMs(cluster)
   return withExpectations(
-    Number.isFinite(highMs) ? { splitLimitMs: highMs } : { splitIsTheFault: true },
+    Number.isFinite(highMs) ? { splitLimitMs: highMs } : { causesTwoHolders: true },
   )
 }
 
@@ -99,6 +99,6 @@ export const adaptToVipManager = (fault: FaultSpec, cluster: Cluster): FaultSpec
   if (fault.category === 'machine') return { ...fault, holdMs }
 
   // This manager guarantees at most one holder, so require that even in a partition.
-  const { splitIsTheFault: _, ...expects } = fault.expects
+  const { causesTwoHolders: _, ...expects } = fault.expects
   return { ...fault, holdMs, expects: { ...expects, oneHolder: true } }
 }

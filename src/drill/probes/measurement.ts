@@ -45,7 +45,7 @@ export interface Measurement {
   /** Deletes records before this time. */
   forget(beforeMs: number): void
   /** Describes the samplers that deliver no data now, such as "addresses of lb-1". */
-  blind(): string[]
+  listUnresponsiveSamplers(): string[]
   /** Resolves with the reason when the measurement has ended. */
   readonly ended: Promise<string>
   stop(): Promise<void>

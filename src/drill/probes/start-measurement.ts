@@ -55,8 +55,8 @@ export const startMeasurement = async (
       }
     },
     roles: () => samplers.roles(),
-    blind: () => [
-      ...samplers.blind(),
+    listUnresponsiveSamplers: () => [
+      ...samplers.listUnresponsiveSamplers(),
       ...listUnresponsive().map(
         ({ machine, lastOutput }) => `pods of ${machine}${lastOutput ? ` (${lastOutput})` : ''}`,
       ),

@@ -17,7 +17,7 @@ import { type HostedSecrets, hostedApiUrl } from './render/names.js'
  * Certificates of a hosted control plane are long-lived, because nothing in the host cluster renews
  * them.
  */
-const toLongLived = (subject: Subject): Subject => ({ ...subject, lasting: true })
+const toLongLived = (subject: Subject): Subject => ({ ...subject, lastsAsLongAsCa: true })
 
 /** The API server's etcd credentials: issued by the etcd CA, or the user's for external etcd. */
 const getEtcdClientFiles = async (

@@ -70,7 +70,7 @@ export const withMetrics = (configure: StepWork): StepWork => ({
     })
 
     const { stdout } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: 120_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
     for (const reason of stdout.split('\n').filter(Boolean)) {
       ctx.emit({
         type: 'warned',

@@ -21,7 +21,7 @@ import {
   findProviderName,
   getStateDir,
   getStateRoot,
-  type Place,
+  type ProviderName,
   type StateDir,
 } from '../state/state.js'
 
@@ -40,7 +40,7 @@ export interface Target {
  * An existing cluster keeps the provider that it was created with, whatever the file says now. A
  * new cluster uses existing hosts if its file has SSH settings. Throws cluster-in-two-places.
  */
-export const chooseProviderName = (cluster: Cluster): Place => {
+export const chooseProviderName = (cluster: Cluster): ProviderName => {
   const hasSshSettings = cluster.machines.some((machine) => machine.ssh !== undefined)
   return findProviderName(cluster.name) ?? (hasSshSettings ? 'hosts' : 'lab')
 }
@@ -73,7 +73,7 @@ const withRunningVersion = (
 }
 
 /** Combines a cluster spec with its provider and local state. Opens no connections yet. */
-export const createTarget = (spec: Cluster, providerName: Place): Target => {
+export const createTarget = (spec: Cluster, providerName: ProviderName): Target => {
   hintContext.place = providerName
   const state = getStateDir(spec.name, providerName)
   const cluster = withRecordedLogin(withRunningVersion(spec, state), state)

@@ -9,7 +9,7 @@ import type { CommandOptions, Permissions } from '../options.js'
 import { readApplied, readIntended, readPossibleSpecs } from '../state/applied.js'
 import type { ChangeRecord } from '../state/change-record.js'
 import { readObserved, requireNotObserved } from '../state/observed.js'
-import { findProviderName, getStateDir, type Place, type StateDir } from '../state/state.js'
+import { findProviderName, getStateDir, type ProviderName, type StateDir } from '../state/state.js'
 import {
   chooseProviderName,
   createTarget,
@@ -22,8 +22,8 @@ import { openSession, type Session, type SessionOptions } from './session.js'
 /** `lab/prod` selects the lab, even if a cluster with the same name exists on hosts. */
 const parseName = (
   argument: string,
-  onlyProvider: Place | undefined,
-): { name: string; providerName: Place } | undefined => {
+  onlyProvider: ProviderName | undefined,
+): { name: string; providerName: ProviderName } | undefined => {
   const [, labPrefix, name = ''] = /^(lab\/)?([a-z0-9-]+)$/.exec(argument) ?? []
   const providerName = onlyProvider ?? (labPrefix ? 'lab' : findProviderName(name))
   return providerName && { name, providerName }
@@ -46,7 +46,7 @@ const readLastStarted: RecordReader = async (state) =>
 
 const findByName = async (
   argument: string,
-  onlyProvider: Place | undefined,
+  onlyProvider: ProviderName | undefined,
   readRecord: RecordReader,
 ): Promise<Target | undefined> => {
   const reference = parseName(argument, onlyProvider)
@@ -60,7 +60,7 @@ const findByName = async (
 const resolveTarget = async (
   fileOrName: string | undefined,
   emit: Emit,
-  onlyProvider: Place | undefined,
+  onlyProvider: ProviderName | undefined,
   readRecord: RecordReader,
 ): Promise<Target> => {
   if (fileOrName !== undefined && !isPath(fileOrName)) {
@@ -85,7 +85,7 @@ const resolveTarget = async (
 export const findTarget = async (
   fileOrName: string | undefined,
   emit: Emit,
-  onlyProvider?: Place,
+  onlyProvider?: ProviderName,
 ): Promise<Target> => {
   const target = await resolveTarget(fileOrName, emit, onlyProvider, readLastStarted)
   await requireNotObserved(target.state)

@@ -2,7 +2,7 @@ import type { Cluster } from '../../model/cluster.js'
 import { type Connections, openConnections } from '../../observe/connections.js'
 import { findPki } from '../../pki/pki.js'
 import type { HostAccess } from '../../steps/context.js'
-import type { Place } from '../state/state.js'
+import type { ProviderName } from '../state/state.js'
 import { createTarget } from './cluster-target.js'
 
 /**
@@ -18,7 +18,7 @@ export interface HostClusterClients {
 
 export const openHostCluster = async (
   hostCluster: Cluster,
-  providerName: Place,
+  providerName: ProviderName,
   signal?: AbortSignal,
 ): Promise<HostClusterClients> => {
   const { fleet, state } = createTarget(hostCluster, providerName)

@@ -5,7 +5,7 @@ import type { Emit } from '../../model/event.js'
 import { ProblemError } from '../../model/problem.js'
 import { requireNotObserved } from '../state/observed.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
-import { getStateDir, type Place } from '../state/state.js'
+import { getStateDir, type ProviderName } from '../state/state.js'
 import { resolveBuiltInCluster } from './built-in-cluster.js'
 
 /** Throws cluster-only-observed if the argument names an observed cluster instead of a file. */
@@ -22,7 +22,7 @@ export const refuseObservedName = async (file: string): Promise<void> => {
 export const loadClusterOrDefault = async (
   file: string | undefined,
   emit: Emit,
-  onlyProvider?: Place,
+  onlyProvider?: ProviderName,
 ): Promise<Cluster> => {
   if (file === undefined) return resolveBuiltInCluster()
 

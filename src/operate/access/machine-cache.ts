@@ -59,13 +59,13 @@ const getHostRenderOptions = (
 })
 
 /**
- * Loads facts and files on first use. `forget` drops a machine's cached facts, and `learn` updates
+ * Loads facts and files on first use. `invalidateCache` drops a machine's cached facts, and `updateCachedFacts` updates
  * them without querying it again.
  */
 export const createMachineCache = (
   { cluster, fleet, timing, pki }: CacheSources,
   options: CacheOptions,
-): Pick<StepContext, 'facts' | 'forget' | 'learn' | 'desired'> => {
+): Pick<StepContext, 'facts' | 'invalidateCache' | 'updateCachedFacts' | 'desired'> => {
   const specs = new Map(cluster.machines.map((machine) => [machine.name, machine]))
   const labRenderOptions = getLabRenderOptions(fleet.isLab)
   const unreachableMachines = new Set(options.unreachable)
@@ -142,11 +142,11 @@ export const createMachineCache = (
 
   return {
     facts: getFacts,
-    forget: (machine) => {
+    invalidateCache: (machine) => {
       unreachableMachines.delete(machine)
-      getFacts.forget(machine)
+      getFacts.invalidateCache(machine)
     },
-    learn: (machine, { files = {}, units = {} }) =>
+    updateCachedFacts: (machine, { files = {}, units = {} }) =>
       getFacts.update(machine, (facts) => ({
         ...facts,
         files: { ...facts.files, ...files },

@@ -47,7 +47,7 @@ export interface SessionOptions extends Permissions {
    * the resulting differences.
    */
   renewsInMemory?: boolean
-  /** Machines that just failed to respond. They are queried again only after `ctx.forget`. */
+  /** Machines that just failed to respond. They are queried again only after `ctx.invalidateCache`. */
   unreachable?: readonly string[]
   toleratedFailures?: ToleratedFailures | undefined
 }
@@ -78,12 +78,12 @@ const openSessionPki = async (
   return findPki(state.pki, { renewsInMemory: options.renewsInMemory === true })
 }
 
-/** Remembers the first API server that is ready, until a step calls `forgetApi`. */
+/** Remembers the first API server that is ready, until a step calls `resetApiClient`. */
 const createApiCache = (
   connections: Connections | undefined,
   inService: boolean,
   signal: AbortSignal | undefined,
-): Pick<StepContext, 'api' | 'forgetApi'> => {
+): Pick<StepContext, 'api' | 'resetApiClient'> => {
   // A cluster in service may respond late because it is busy. It must not be mistaken for one that
   // does not exist yet.
   const minWaitMs = inService ? 5000 : 0
@@ -99,7 +99,7 @@ const createApiCache = (
       })
       return readyClient
     },
-    forgetApi: () => {
+    resetApiClient: () => {
       readyClient = undefined
     },
   }

@@ -198,7 +198,7 @@ const prepareRollout = async (
   })
 
   // A gate must not wait for etcd members that a later batch adds.
-  const gateCluster = withoutEtcdRole(cluster, servingState.movedMembers)
+  const gateCluster = withoutEtcdRole(cluster, servingState.etcdRoleChanges)
 
   return {
     stages: [rolloutStage, ...tree.stages],

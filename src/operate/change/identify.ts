@@ -6,7 +6,7 @@ import type { Target } from '../access/cluster-target.js'
 import { type MachineOwners, queryOwners, readClusterCADigests } from '../access/ownership.js'
 import { readApplied, readIntended, readPossibleSpecs } from '../state/applied.js'
 import type { ChangeRecord } from '../state/change-record.js'
-import type { Place } from '../state/state.js'
+import type { ProviderName } from '../state/state.js'
 import type { Intent } from './command.js'
 
 /** The local records of a cluster, and what its machines report about themselves. */
@@ -14,7 +14,7 @@ export interface IdentifiedCluster extends MachineOwners {
   intent: Intent
   /** The cluster spec that the command was given. */
   cluster: Cluster
-  providerName: Place
+  providerName: ProviderName
   /** Digests of the cluster's CA. Empty without keys on this computer. */
   caDigests: readonly string[]
   /** The last completed change. */

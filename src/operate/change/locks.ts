@@ -11,14 +11,14 @@ import { logIn } from '../access/log-in.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 import { listCoordinationHosts } from '../state/applied.js'
 import { requireNotObserved } from '../state/observed.js'
-import { getJournalPath, getLockPath, getStateDir, type Place } from '../state/state.js'
+import { getJournalPath, getLockPath, getStateDir, type ProviderName } from '../state/state.js'
 import type { ChangeOutcome, Command } from './command.js'
 import type { HostsLocked } from './context.js'
 
 /** Identifies a cluster for its lock and its journal. */
 export interface ClusterToLock {
   cluster: { name: string; machines?: readonly { name: string }[] }
-  state: { providerName: Place }
+  state: { providerName: ProviderName }
 }
 
 /**

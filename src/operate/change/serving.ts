@@ -270,6 +270,6 @@ export const observeServingState = async (
     ),
     ...(versionChange ? { versionChange: direction } : {}),
     replacesEndpoint: isEndpointNew(session, applied?.cluster, listUnfinishedSpecs(intended)),
-    movedMembers: findEtcdRoleChanges(applied?.cluster, cluster),
+    etcdRoleChanges: findEtcdRoleChanges(applied?.cluster, cluster),
   }
 }

@@ -106,7 +106,7 @@ const bootTimeoutMs = 30_000
  * etcd-data-not-examined if the newest data may be missing, and etcd-data-gone if no member has
  * any.
  */
-export const validateRemains = async (
+export const inspectSurvivingEtcdData = async (
   file: string | undefined,
   { dryRun, ...options }: ChangeOptions,
 ): Promise<SurvivingEtcdData> => {

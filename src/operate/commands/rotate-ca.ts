@@ -344,7 +344,7 @@ const buildRotationScope = async (
       aim: describePhase(phase),
       measure: true,
       keyEdits: [buildKeyEdit([phase])],
-      getsKeys: keyRecipients,
+      keyRecipients,
     }
 
     return phase === 'forget' ? { ...round, isDue: areOldKeysUnused } : round
@@ -359,6 +359,6 @@ const buildRotationScope = async (
       ? describePhase('trust')
       : 'completes the phase that was interrupted',
     measure: true,
-    further: laterRounds,
+    extraRounds: laterRounds,
   }
 }

@@ -94,7 +94,7 @@ const withoutPulls = (target: Target): Target => {
  * machines. Throws backup-not-proven if the restored data differs or a check fails, and the errors
  * of `restore`.
  */
-export const proveBackup = async (
+export const testBackupRestore = async (
   backup: string,
   options: ApplyOptions & BackupKeys,
 ): Promise<RestoreTestResult> => {

@@ -1,7 +1,7 @@
 import type { Resolve } from '../../base/resolve.js'
 import { type FindHost, findInDns } from '../../config/host-addresses.js'
 import { listUnfinishedMachines, readApplied, readIntended } from './applied.js'
-import { getStateDir, type Place } from './state.js'
+import { getStateDir, type ProviderName } from './state.js'
 
 /**
  * Resolves a host name from the cluster's records, and uses DNS only for a new host. If DNS
@@ -10,9 +10,9 @@ import { getStateDir, type Place } from './state.js'
  * with the same name.
  */
 export const findRecordedHost =
-  (onlyProvider?: Place, resolve?: Resolve): FindHost =>
+  (onlyProvider?: ProviderName, resolve?: Resolve): FindHost =>
   async (cluster, host) => {
-    const providerNames: Place[] = onlyProvider ? [onlyProvider] : ['hosts', 'lab']
+    const providerNames: ProviderName[] = onlyProvider ? [onlyProvider] : ['hosts', 'lab']
 
     for (const providerName of providerNames) {
       const state = getStateDir(cluster, providerName)

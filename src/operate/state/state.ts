@@ -1,5 +1,5 @@
 // Locates quorate's local state: keys, records, locks and journals. A cluster's state is separate
-// for each provider (`Place`): `lab` for containers on this computer, `hosts` for existing hosts.
+// for each provider (`ProviderName`): `lab` for containers on this computer, `hosts` for existing hosts.
 
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -15,7 +15,7 @@ import {
 } from './layout.js'
 import { migrateState } from './migrations/directory.js'
 
-export type { ProviderName as Place, StateDir }
+export type { ProviderName, StateDir }
 
 const systemRoot = '/var/lib/quorate'
 const migratedRoots = new Set<string>()

@@ -50,9 +50,9 @@ export const createWatchCache = (cluster: Cluster, file: string): WatchCache => 
 export const buildWatchSnapshot = (
   cache: WatchCache,
   nowMs: number,
-): { snapshot: Snapshot; doubted: ReadonlySet<Part> } => {
+): { snapshot: Snapshot; suspectParts: ReadonlySet<Part> } => {
   const { cluster, facts, drift } = cache
-  const { checks, doubted } = evaluateWatchedChecks(cluster, facts, nowMs)
+  const { checks, suspectParts } = evaluateWatchedChecks(cluster, facts, nowMs)
   const virtualIp = cache.holders?.at(nowMs)
 
   const lastPollMs = Math.max(0, ...Object.values(facts).map(({ last }) => last?.seen.atMs ?? 0))
@@ -87,7 +87,7 @@ export const buildWatchSnapshot = (
     troubles: [...cache.troubles.values()],
   }
 
-  return { snapshot, doubted }
+  return { snapshot, suspectParts }
 }
 
 /**

@@ -21,7 +21,7 @@ export const listWatchedParts = (cluster: Cluster): WatchedPart[] => {
 
 const getCurrentObservation = (facts: Facts, part: Part, nowMs: number): PartObservation => {
   const { last, failure } = facts[part] ?? {}
-  if (last && isCurrent(last.seen, nowMs)) return last.sight
+  if (last && isCurrent(last.seen, nowMs)) return last.observation
 
   const staleReason = last
     ? `not checked for ${Math.round((nowMs - last.seen.atMs) / 1000)} s`
@@ -53,7 +53,7 @@ export const evaluateWatchedChecks = (
   cluster: Cluster,
   facts: Facts,
   nowMs: number,
-): { checks: WatchedCheck[]; doubted: ReadonlySet<Part> } => {
+): { checks: WatchedCheck[]; suspectParts: ReadonlySet<Part> } => {
   const observations = listWatchedParts(cluster).map((part) =>
     getCurrentObservation(facts, part, nowMs),
   )
@@ -94,5 +94,5 @@ export const evaluateWatchedChecks = (
     return { ...toWatchedCheck(result, cluster), ...(atMs > 0 ? { atMs } : {}) }
   })
 
-  return { checks: [...checks, ...listNotApplicableChecks(cluster)], doubted: suspectParts }
+  return { checks: [...checks, ...listNotApplicableChecks(cluster)], suspectParts }
 }

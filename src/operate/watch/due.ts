@@ -102,8 +102,8 @@ export const listDueMaintenance = (
   fileArgument: string,
   nowMs: number,
 ): DueItem[] => {
-  const certificates = facts['certificate-files']?.last?.sight.certificateFiles ?? []
-  const backups = facts.backups?.last?.sight.backups ?? []
+  const certificates = facts['certificate-files']?.last?.observation.certificateFiles ?? []
+  const backups = facts.backups?.last?.observation.backups ?? []
   const due = [
     ...listExpiries(cluster, certificates, fileArgument, nowMs),
     ...listBackupTasks(cluster, backups, fileArgument, nowMs),

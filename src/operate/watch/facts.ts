@@ -54,7 +54,7 @@ export const getFreshness = (atMs: number, everyMs: number): Freshness => ({
 /** The last successful observation of a part, and the reason if the latest poll failed. */
 export interface Fact {
   /** `seen` says when the part was observed, and when that becomes stale. */
-  last?: { sight: PartObservation; seen: Freshness }
+  last?: { observation: PartObservation; seen: Freshness }
   failure?: string
 }
 
@@ -69,7 +69,7 @@ export const updateFact = (
 ): Fact => {
   const failure = observation.unseen?.[part]
   if (failure === undefined) {
-    return { last: { sight: observation, seen: getFreshness(nowMs, pollIntervalsMs[part]) } }
+    return { last: { observation, seen: getFreshness(nowMs, pollIntervalsMs[part]) } }
   }
   if (!previous?.last) return { failure }
 

@@ -152,7 +152,7 @@ export const createDriftJob = (
   const isRepaired = (): boolean => suspectParts.length > 0 && !suspectParts.some(context.isSuspect)
 
   const compare = async (): Promise<void> => {
-    const machines = cache.facts.machines?.last?.sight.machines ?? []
+    const machines = cache.facts.machines?.last?.observation.machines ?? []
     const allReachable = machines.length > 0 && machines.every(({ reachable }) => reachable)
     const isDegraded = context.isSuspect('etcd') || context.isSuspect('api-servers')
     if (!allReachable || isDegraded) return

@@ -33,7 +33,7 @@ const buildLayer = (
  * The quorum follows from etcd's own list of voters, which differs from the file during a change.
  */
 const buildEtcdLayer = ({ etcd }: Facts): WatchedLayer[] => {
-  const { etcd: members = [], otherMembers = [] } = etcd?.last?.sight ?? {}
+  const { etcd: members = [], otherMembers = [] } = etcd?.last?.observation ?? {}
   if (!etcd?.last || members.length === 0) return []
 
   const activeMembers = members.filter((member) =>
@@ -57,16 +57,16 @@ const buildApiServerLayer = (cluster: Cluster, facts: Facts): WatchedLayer[] => 
   if (!lastPoll) return []
 
   const total = apiServerCount(cluster)
-  const readyCount = lastPoll.sight.apiServers?.filter((server) => server.ready).length ?? 0
+  const readyCount = lastPoll.observation.apiServers?.filter((server) => server.ready).length ?? 0
   if (cluster.hosted?.service.type !== 'LoadBalancer' || readyCount === 0) {
     return [buildLayer('api-server', lastPoll.seen, total, Math.min(readyCount, total), 1)]
   }
 
   // All hosted API servers are behind one address, so count their ready pods instead.
   const hostedPoll = facts.hosted?.last
-  if (!hostedPoll?.sight.hosted) return []
+  if (!hostedPoll?.observation.hosted) return []
 
-  const readyPods = listComponentPods(hostedPoll.sight.hosted, 'kube-apiserver').filter(
+  const readyPods = listComponentPods(hostedPoll.observation.hosted, 'kube-apiserver').filter(
     (pod) => pod.ready,
   )
   return [buildLayer('api-server', hostedPoll.seen, total, Math.min(readyPods.length, total), 1)]
@@ -91,7 +91,7 @@ const buildBalancerLayer = (
   // showing it as healthy.
   if (!balancerFunction || !lastPoll || !isEvaluated || !isCurrent(lastPoll.seen, nowMs)) return []
 
-  const reachableNames = (lastPoll.sight.balancers ?? [])
+  const reachableNames = (lastPoll.observation.balancers ?? [])
     .filter(({ reachable }) => reachable !== false)
     .map(({ machine }) => machine)
 

@@ -50,7 +50,7 @@ const toWatchedProxy = (
 
 const getSshStatus = (name: string, facts: Facts): WatchedMachine['ssh'] => {
   const poll = facts.machines?.last
-  const host = poll?.sight.machines?.find(({ machine }) => machine === name)
+  const host = poll?.observation.machines?.find(({ machine }) => machine === name)
   if (!poll || !host) return undefined
 
   return { ...poll.seen, reachable: host.reachable, ...omitUndefined({ reason: host.error }) }
@@ -58,7 +58,7 @@ const getSshStatus = (name: string, facts: Facts): WatchedMachine['ssh'] => {
 
 const getApiServerStatus = (name: string, facts: Facts): WatchedMachine['apiServer'] => {
   const poll = facts['api-servers']?.last
-  const server = poll?.sight.apiServers?.find(({ machine }) => machine === name)
+  const server = poll?.observation.apiServers?.find(({ machine }) => machine === name)
   if (!poll || !server) return undefined
 
   const reason = server.ready ? undefined : summarizeReadyzFailures(server.failed)
@@ -71,7 +71,7 @@ const getApiServerStatus = (name: string, facts: Facts): WatchedMachine['apiServ
 
 const getEtcdStatus = (name: string, facts: Facts): WatchedMachine['etcd'] => {
   const poll = facts.etcd?.last
-  const member = poll?.sight.etcd?.find(({ machine }) => machine === name)
+  const member = poll?.observation.etcd?.find(({ machine }) => machine === name)
   if (!poll || !member) return undefined
 
   return {
@@ -87,7 +87,7 @@ const getEtcdStatus = (name: string, facts: Facts): WatchedMachine['etcd'] => {
 
 const getProxyStatus = (name: string, facts: Facts): WatchedMachine['proxy'] => {
   const poll = facts.balancers?.last
-  const proxy = poll?.sight.balancers?.find(({ machine }) => machine === name)
+  const proxy = poll?.observation.balancers?.find(({ machine }) => machine === name)
 
   // Nothing is known about the proxy of an unreachable machine.
   if (!poll || !proxy || proxy.reachable === false) return undefined
@@ -95,7 +95,7 @@ const getProxyStatus = (name: string, facts: Facts): WatchedMachine['proxy'] => 
 }
 
 const findNode = (name: string, facts: Facts) =>
-  facts.nodes?.last?.sight.nodes?.find((node) => node.name === name)
+  facts.nodes?.last?.observation.nodes?.find((node) => node.name === name)
 
 const getNodeStatus = (name: string, facts: Facts): WatchedMachine['node'] => {
   const poll = facts.nodes?.last
@@ -130,8 +130,8 @@ const toWatchedMachine = (
 const getLeaders = ({ leases, machines }: Facts): Snapshot['leases'] => {
   if (!leases?.last) return undefined
 
-  const machineFacts = machines?.last?.sight.machines ?? []
-  const items = (leases.last.sight.leases ?? [])
+  const machineFacts = machines?.last?.observation.machines ?? []
+  const items = (leases.last.observation.leases ?? [])
     .filter(({ name }) => name === 'kube-controller-manager' || name === 'kube-scheduler')
     .map(({ name, holder, renewAgeMs, durationMs, transitions }) => {
       // The holder identity is `<host name>_<uuid>`.
@@ -149,9 +149,9 @@ const getLeaders = ({ leases, machines }: Facts): Snapshot['leases'] => {
 
 const getEndpointStatus = (facts: Facts): Snapshot['endpoint'] => {
   const poll = facts.endpoint?.last
-  if (!poll?.sight.endpoint) return undefined
+  if (!poll?.observation.endpoint) return undefined
 
-  const { ready, latencyMs, error } = poll.sight.endpoint
+  const { ready, latencyMs, error } = poll.observation.endpoint
   return { ...poll.seen, ready, ...omitUndefined({ latencyMs, reason: error }) }
 }
 

@@ -192,7 +192,7 @@ class ClusterWatcher implements Watcher {
       session,
       cache,
       signal,
-      isSuspect: (part) => this.#last.doubted.has(part),
+      isSuspect: (part) => this.#last.suspectParts.has(part),
       onPolled: (isFirst) => this.#update({ speedUpPolls: !isFirst }),
     }
 

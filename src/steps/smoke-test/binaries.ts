@@ -50,7 +50,7 @@ export const withSmokeTestBaseline = (work: StepWork): StepWork => ({
       await ctx.fleet
         .machine(machine)
         .write([{ path: baselinePath, content: JSON.stringify(baseline), mode: 0o600 }])
-      ctx.forget(machine)
+      ctx.invalidateCache(machine)
     }
 
     await work.run(ctx, machine)

@@ -21,7 +21,7 @@ export const clearSmokeTest = async (
   recordPath: string,
 ): Promise<void> => {
   await ctx.fleet.machine(machine).sh(`rm -f ${recordPath}`)
-  ctx.forget(machine)
+  ctx.invalidateCache(machine)
 }
 
 export const smokeTestPendingReason = 'the effect of its last change is not tested yet'

@@ -33,7 +33,7 @@ import { isFlagSetting, listChangedSettings, listLostSettings } from './manifest
 export interface KubeadmOutput extends ContentVersions, Comparison {
   path: string
   /** The file was edited by hand, and the desired version contains the same change. */
-  isExpressed?: true
+  isEditInClusterFile?: true
 }
 
 /** `version` is a label that render-static-pods.sh prints; `wanted` is the desired content. */
@@ -113,9 +113,9 @@ const compareOutput = (
   const output = { path, ...versions, ...comparison }
   if (!edit) return output
 
-  const isExpressed =
+  const isEditInClusterFile =
     !edit.kept && written !== undefined && listLostSettings(written, live, desired).length === 0
-  return isExpressed ? { ...output, isExpressed } : { ...output, edit }
+  return isEditInClusterFile ? { ...output, isEditInClusterFile } : { ...output, edit }
 }
 
 /**
@@ -129,7 +129,9 @@ const compareUnrecordedEdit = (
   previous: string | undefined,
 ): KubeadmOutput => {
   const output = { path, live, desired, ...compareThreeWay(path, { live, desired }) }
-  if (listChangedSettings(live, desired).length === 0) return { ...output, isExpressed: true }
+  if (listChangedSettings(live, desired).length === 0) {
+    return { ...output, isEditInClusterFile: true }
+  }
 
   const lines = previous === undefined ? [] : diffLines(previous, live)
   return {

@@ -85,7 +85,7 @@ export const changes: VipChanges = {
   ownFiles: [],
   isOn: ({ units, written, disabled = [] }) =>
     written.includes(configPath) && (units[unit] === 'active' || !disabled.includes(unit)),
-  leastStaying: 0,
+  minRemainingBalancers: 0,
 
   introduce: async (context) => {
     const running = (await context.balancers()).filter(isRunning)

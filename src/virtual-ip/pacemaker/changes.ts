@@ -170,7 +170,7 @@ export const changes: VipChanges = {
   config: configPath,
   ownFiles: [configPath],
   isOn,
-  leastStaying: 2,
+  minRemainingBalancers: 2,
 
   // Starts stopped members first, so that restarting another member does not lose the quorum.
   introduce: async (context) => {

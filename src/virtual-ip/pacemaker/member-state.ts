@@ -12,7 +12,7 @@ export interface MemberState<H extends Host = Host> extends Membership {
   /** Services that do not run. */
   idle: string[]
   /** The nodes that Pacemaker knows, which can include some that Corosync no longer lists. */
-  remembered: { id: number; name: string | undefined }[]
+  pacemakerNodes: { id: number; name: string | undefined }[]
 }
 
 /** Parses the output of `state` in guest/virtual-ip/pacemaker/member.sh. */
@@ -41,7 +41,7 @@ export const parseMemberState = <H extends Host>(host: H, text: string): MemberS
     isChanged: /^changed$/m.test(text),
     isQuorate: /^Quorate: +Yes/m.test(text),
     idle: captureAll(/^idle (\S+)$/gm),
-    remembered: captureAll(/<node (.*)>/g).map((node) => ({
+    pacemakerNodes: captureAll(/<node (.*)>/g).map((node) => ({
       id: Number(/\bid="(\d+)"/.exec(node)?.[1]),
       name: /\buname="(.*?)"/.exec(node)?.[1],
     })),

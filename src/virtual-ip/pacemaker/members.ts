@@ -145,8 +145,8 @@ const findStaleNodeRemoval = (
   joined: readonly MemberState[],
   listed: readonly Member[],
 ): Task | undefined => {
-  for (const { host, remembered } of joined) {
-    const stale = remembered.find(
+  for (const { host, pacemakerNodes } of joined) {
+    const stale = pacemakerNodes.find(
       ({ id }) => !listed.some(({ address }) => getCorosyncNodeId(address) === id),
     )
     if (!stale) continue

@@ -4,8 +4,8 @@ import type { VipRules } from '../rules.js'
 import { getCorosyncNodeId } from './corosync.js'
 
 export const rules: VipRules = {
-  fewestBalancers: 3,
-  mostBalancers: 16,
+  minBalancers: 3,
+  maxBalancers: 16,
   usesRouterIds: false,
   movesIpv6: false,
   unusableAddresses: (balancers) => {

@@ -306,6 +306,6 @@ export class ModelCluster {
 
   get access(): ApiAccess {
     const clock = { nowMs: () => this.nowMs, sleep: async (ms: number) => this.advance(ms) }
-    return { api: async () => this.client, forgetApi: () => {}, clock }
+    return { api: async () => this.client, resetApiClient: () => {}, clock }
   }
 }

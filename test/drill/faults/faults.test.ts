@@ -93,7 +93,7 @@ describe('the fault table', () => {
   it.each(faultTable.map((spec) => [spec.id, spec] as const))(
     '%s has a description, proofs, and a prediction',
     (_, spec) => {
-      for (const text of [spec.title, spec.description, spec.inForceWhen, spec.goneWhen]) {
+      for (const text of [spec.title, spec.description, spec.activeWhen, spec.revertedWhen]) {
         expect(text.length).toBeGreaterThan(10)
       }
       expect(spec.holdMs).toBeGreaterThanOrEqual(3000)

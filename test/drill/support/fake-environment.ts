@@ -161,7 +161,7 @@ export class FakeEnvironment implements DrillEnvironment {
         else for (const outage of this.#outages) outage.toMs = Math.min(outage.toMs, atMs + 60)
       },
       forget: () => {},
-      blind: () => [],
+      listUnresponsiveSamplers: () => [],
       ended: new Promise((resolve) => {
         this.#end = resolve
       }),

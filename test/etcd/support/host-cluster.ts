@@ -211,8 +211,8 @@ export class HostCluster {
           },
         }
       },
-      learn: () => undefined,
-      forget: () => undefined,
+      updateCachedFacts: () => undefined,
+      invalidateCache: () => undefined,
       inService: async () => this.served,
     } as unknown as StepContext
   }

@@ -66,7 +66,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const ctx = {
       cluster,
       api: async () => server.client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       inService: async () => true,
       emit: vi.fn(),
     }

@@ -31,7 +31,7 @@ describe.skipIf(!etcdPath || !serverPath)(
     const createContext = (overrides = {}) => ({
       cluster: adopted,
       api: async () => server.client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       emit: () => {},
       ...overrides,
     })
@@ -268,12 +268,12 @@ describe.skipIf(!etcdPath || !serverPath)(
           endpoint,
           clock: { nowMs: () => second * 1000, sleep: async () => kubelet[++second]?.() },
         })
-        const { noting, awaiting } = readyPodsWork(['w-1'])
+        const { withReadyPodsRecorded, waitUntilReadyAgain } = readyPodsWork(['w-1'])
 
-        await noting({ run: async () => kubelet[0]?.() }).run(ctx, 'w-1')
-        expect(await awaiting.observe(ctx, 'w-1')).toMatchObject({ state: 'todo' })
+        await withReadyPodsRecorded({ run: async () => kubelet[0]?.() }).run(ctx, 'w-1')
+        expect(await waitUntilReadyAgain.observe(ctx, 'w-1')).toMatchObject({ state: 'todo' })
 
-        await awaiting.run(ctx, 'w-1')
+        await waitUntilReadyAgain.run(ctx, 'w-1')
         return second
       }
 

@@ -27,7 +27,7 @@ const planSlots = (cluster, needs): Slot[] => {
     impaired: [],
     leaders: [],
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
   }).slots
 }
 

@@ -111,7 +111,7 @@ it('the kubelets of many workers restart one after another', () => {
     impaired: [],
     leaders: [],
     replacesEndpoint: false,
-    movedMembers: [],
+    etcdRoleChanges: [],
   })
 
   expect(batches.map(({ machines }) => machines)).toEqual(extraWorkers.map(({ name }) => [name]))

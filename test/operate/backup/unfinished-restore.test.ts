@@ -82,7 +82,12 @@ describe('an interrupted restore', () => {
     const fleet = fakeFleet(demo.machines, respond)
     return {
       fleet,
-      ctx: { cluster: demo, fleet, forget: () => {}, emit: () => {} } as unknown as StepContext,
+      ctx: {
+        cluster: demo,
+        fleet,
+        invalidateCache: () => {},
+        emit: () => {},
+      } as unknown as StepContext,
     }
   }
 

@@ -124,7 +124,7 @@ const changeCommands: Record<string, Call[]> = {
   'secrets rotate-key': [(options) => operations.rotateKey(file, options)],
   restore: [async (options) => operations.restore(await backup(), 'prod', options)],
   recover: [
-    (options) => operations.validateRemains(file, options),
+    (options) => operations.inspectSurvivingEtcdData(file, options),
     (options) => operations.recover(file, survivingData, 'prod', options),
   ],
   'set-aside prune': [

@@ -121,7 +121,7 @@ describe('a snapshot', () => {
     const cache = createFilledCache()
     recordObservation(cache, 'nodes', { unseen: { nodes: 'connection refused' } }, nowMs + 1000)
 
-    const { snapshot, doubted } = buildWatchSnapshot(cache, nowMs + 1000)
+    const { snapshot, suspectParts } = buildWatchSnapshot(cache, nowMs + 1000)
     expect(snapshot.machines.find(({ name }) => name === 'w-1')?.node).toMatchObject({
       atMs: nowMs,
       staleAtMs: nowMs + 1000,
@@ -130,7 +130,7 @@ describe('a snapshot', () => {
       verdict: 'Unknown',
       evidence: 'connection refused',
     })
-    expect([doubted.has('nodes'), doubted.has('etcd')]).toEqual([true, false])
+    expect([suspectParts.has('nodes'), suspectParts.has('etcd')]).toEqual([true, false])
   })
 
   it('gives a failed check its code and its hint as text', () => {

@@ -54,8 +54,8 @@ const createConfiguredHost = async () => {
       { path: keyPath, content: host.desired.key, unit },
     ],
     inService: async () => true,
-    forget: () => {},
-    learn: () => {},
+    invalidateCache: () => {},
+    updateCachedFacts: () => {},
     ...overrides,
   })
 

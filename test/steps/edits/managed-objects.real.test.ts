@@ -26,7 +26,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       cluster: { ...cluster, ...change },
       fleet,
       api: async () => server.client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       desired: async () => [],
       inService: async () => true,
       emit: ({ problem }) => warnings.push(problem),

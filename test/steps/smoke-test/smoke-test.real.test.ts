@@ -169,7 +169,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         fleet,
         facts: async () => ({ files: machine.digests(), units: { 'kubelet.service': 'active' } }),
         desired: async () => [],
-        forget: () => {},
+        invalidateCache: () => {},
         emit: ({ text }) => notes.push(text),
       })
 

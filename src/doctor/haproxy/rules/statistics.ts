@@ -81,8 +81,9 @@ const knownPassword: Rule = {
           .flatMap((section) => findOwnLines(section, 'stats', 'auth'))
           .find(({ words }) => isGuessable(words[2] ?? ''))
 
-        if (!authLine || !listFrontendListeners(frontend).some(({ address }) => address === '*'))
+        if (!authLine || !listFrontendListeners(frontend).some(({ address }) => address === '*')) {
           continue
+        }
 
         yield {
           host: file.host,

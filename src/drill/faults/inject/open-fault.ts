@@ -153,7 +153,7 @@ export const openFault = async (
     },
     awaitEffect: async (deadlineMs) => {
       const proofs = await settleAll(injectors.map((injector) => injector.awaitEffect(deadlineMs)))
-      return summarize(proofs, spec.inForceWhen)
+      return summarize(proofs, spec.activeWhen)
     },
     undo: async () => {
       const atMs = monotonicMs()
@@ -162,7 +162,7 @@ export const openFault = async (
     },
     awaitUndone: async (deadlineMs) => {
       const proofs = await settleAll(injectors.map((injector) => injector.awaitUndone(deadlineMs)))
-      return summarize(proofs, spec.goneWhen)
+      return summarize(proofs, spec.revertedWhen)
     },
   }
 }

@@ -16,22 +16,22 @@ import type { FaultSpec, Mechanism } from '../fault.js'
 
 type MachineFaultKind = 'power' | 'freeze' | 'reboot' | 'power-cycle'
 
-const proofs: Record<MachineFaultKind, Pick<FaultSpec, 'inForceWhen' | 'goneWhen'>> = {
+const proofs: Record<MachineFaultKind, Pick<FaultSpec, 'activeWhen' | 'revertedWhen'>> = {
   power: {
-    inForceWhen: 'the machine has no process left, and its SSH port does not respond',
-    goneWhen: 'it was rebooted: new boot id, SSH responds',
+    activeWhen: 'the machine has no process left, and its SSH port does not respond',
+    revertedWhen: 'it was rebooted: new boot id, SSH responds',
   },
   freeze: {
-    inForceWhen: 'its SSH port accepts connections but sends nothing',
-    goneWhen: 'SSH responds, same boot id',
+    activeWhen: 'its SSH port accepts connections but sends nothing',
+    revertedWhen: 'SSH responds, same boot id',
   },
   reboot: {
-    inForceWhen: 'SSH no longer responds, or the boot id changed',
-    goneWhen: 'SSH responds, the boot id changed',
+    activeWhen: 'SSH no longer responds, or the boot id changed',
+    revertedWhen: 'SSH responds, the boot id changed',
   },
   'power-cycle': {
-    inForceWhen: 'no machine had a process left',
-    goneWhen: 'every machine was rebooted: new boot id, SSH responds',
+    activeWhen: 'no machine had a process left',
+    revertedWhen: 'every machine was rebooted: new boot id, SSH responds',
   },
 }
 
@@ -47,8 +47,8 @@ type MachineFaultDefinition = Omit<
   FaultSpec,
   | 'category'
   | 'mechanism'
-  | 'inForceWhen'
-  | 'goneWhen'
+  | 'activeWhen'
+  | 'revertedWhen'
   | 'holdMs'
   | 'settleMs'
   | 'expects'
@@ -161,7 +161,7 @@ export const machineFaults: readonly FaultSpec[] = [
     description: 'As if a hypervisor paused it. When it continues, it still has the address.',
     kind: 'freeze',
     predicted: 'holder-lost',
-    expects: { splitIsTheFault: true, thaws: true },
+    expects: { causesTwoHolders: true, thaws: true },
     ...holderDefaults,
   }),
   defineMachineFault({

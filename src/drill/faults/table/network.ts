@@ -114,7 +114,7 @@ export const networkFaults: readonly FaultSpec[] = [
     drop: () => allPackets,
     lost: losesMachines,
     predicted: 'holder-lost',
-    expects: { splitIsTheFault: true },
+    expects: { causesTwoHolders: true },
     ...holderDefaults,
   }),
   definePacketFault({
@@ -153,7 +153,7 @@ export const networkFaults: readonly FaultSpec[] = [
     drop: () => ({ outgoing: ['all'] }),
     lost: losesNothing,
     predicted: 'holder-lost',
-    expects: { splitIsTheFault: true },
+    expects: { causesTwoHolders: true },
     ...holderDefaults,
   }),
   definePacketFault({
@@ -270,7 +270,7 @@ export const networkFaults: readonly FaultSpec[] = [
       predicted: 'address-claimed',
       expects: {
         also: { 'API server directly': 'nothing' },
-        splitIsTheFault: true,
+        causesTwoHolders: true,
         detectedByCheck: 'virtual-ip/one-holder',
       },
       requires: withNonBalancerMachine,
@@ -285,8 +285,8 @@ export const networkFaults: readonly FaultSpec[] = [
     },
     alsoRequires: [withAnnouncements],
     tools: ['arping'],
-    inForceWhen: 'the machine has the address, and the check for a single holder fails',
-    goneWhen: 'the machine does not have the address',
+    activeWhen: 'the machine has the address, and the check for a single holder fails',
+    revertedWhen: 'the machine does not have the address',
   },
   definePacketFault({
     id: 'dns-lost',

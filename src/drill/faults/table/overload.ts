@@ -55,8 +55,8 @@ export const overloadFaults: readonly FaultSpec[] = [
         percent: 50,
       }),
     },
-    inForceWhen: 'the kernel has throttled each of these processes',
-    goneWhen: 'their cgroups have the previous limits',
+    activeWhen: 'the kernel has throttled each of these processes',
+    revertedWhen: 'their cgroups have the previous limits',
     requires: withControlPlaneMachines,
   },
   {
@@ -70,8 +70,8 @@ export const overloadFaults: readonly FaultSpec[] = [
       script: 'slow-etcd-disk',
       parameters: () => ({ data_dir: etcdDataDir, writes_per_second: 10 }),
     },
-    inForceWhen: 'each member reports that a write to its log takes 50 ms or more',
-    goneWhen: 'their cgroups have no limit for the disk',
+    activeWhen: 'each member reports that a write to its log takes 50 ms or more',
+    revertedWhen: 'their cgroups have no limit for the disk',
     requires: withStackedEtcd,
     alsoRequires: [withEtcdTools],
   },
@@ -82,9 +82,9 @@ export const overloadFaults: readonly FaultSpec[] = [
     description: 'A client without a cache keeps 50 expensive lists open on each API server.',
     mechanism: { kind: 'script', script: 'storm-of-lists', parameters: buildListStormParameters },
     tools: ['curl'],
-    inForceWhen:
+    activeWhen:
       "each API server has served some of the client's list requests, and more are being sent",
-    goneWhen: 'the client has exited',
+    revertedWhen: 'the client has exited',
     requires: withControlPlaneMachines,
   },
 ]

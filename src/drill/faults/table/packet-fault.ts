@@ -18,7 +18,7 @@ interface DropRules {
 
 type PacketFaultDefinition = Omit<
   FaultSpec,
-  'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
+  'category' | 'mechanism' | 'activeWhen' | 'revertedWhen' | 'holdMs' | 'settleMs' | 'expects'
 > & {
   drop: (context: FaultContext) => DropRules
   holdMs?: number
@@ -61,8 +61,8 @@ export const definePacketFault = ({ drop, ...rest }: PacketFaultDefinition): Fau
       }
     },
   },
-  inForceWhen: 'packets were dropped, counted by nft at the network card',
-  goneWhen: 'no rule of the drill is left',
+  activeWhen: 'packets were dropped, counted by nft at the network card',
+  revertedWhen: 'no rule of the drill is left',
   expects: {},
   holdMs: 10_000,
   settleMs: 2000,

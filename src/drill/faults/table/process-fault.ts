@@ -8,30 +8,30 @@ import type { TargetProcess } from '../target-process.js'
  */
 const defaultsByScript = {
   'kill-process': {
-    inForceWhen: 'the original process has exited',
-    goneWhen: 'a new process of the component runs',
+    activeWhen: 'the original process has exited',
+    revertedWhen: 'a new process of the component runs',
     holdMs: 8000,
   },
   'freeze-process': {
-    inForceWhen: 'every process of the component is in state T',
-    goneWhen: 'none of them is in state T',
+    activeWhen: 'every process of the component is in state T',
+    revertedWhen: 'none of them is in state T',
     holdMs: 10_000,
   },
   'stop-unit': {
-    inForceWhen: 'the unit is not active and its process has exited',
-    goneWhen: 'the unit is active and a new process runs',
+    activeWhen: 'the unit is not active and its process has exited',
+    revertedWhen: 'the unit is active and a new process runs',
     holdMs: 8000,
   },
   'hand-over-etcd-leader': {
-    inForceWhen: 'another member leads, and the original process has exited',
-    goneWhen: 'a new process of the component runs',
+    activeWhen: 'another member leads, and the original process has exited',
+    revertedWhen: 'a new process of the component runs',
     holdMs: 8000,
   },
 } as const
 
 type ProcessFaultDefinition = Omit<
   FaultSpec,
-  'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
+  'category' | 'mechanism' | 'activeWhen' | 'revertedWhen' | 'holdMs' | 'settleMs' | 'expects'
 > & {
   /** The script in guest/faults/. */
   script: keyof typeof defaultsByScript

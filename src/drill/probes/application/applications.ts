@@ -131,8 +131,9 @@ export const startApplications = async (
   return {
     series: getSeries,
     forget: (beforeMs) => {
-      for (const sender of senders)
+      for (const sender of senders) {
         sender.forget(Math.min(beforeMs, monotonicMs() - readinessWindowMs))
+      }
     },
     requireReady,
     stop: () => {

@@ -114,7 +114,8 @@ export const openTls = async (
   deadlines: Deadlines,
 ): Promise<TLSSocket> => {
   const addressIndex = nextAddressIndex.get(server) ?? 0
-  const address = server.path?.detour ?? server.addresses[addressIndex % server.addresses.length]
+  const address =
+    server.path?.blackHoleAddress ?? server.addresses[addressIndex % server.addresses.length]
   if (!address) throw new RequestFailure('connect', 'no address')
 
   try {
@@ -138,8 +139,8 @@ const openTlsToAddress = async (
     address,
     Math.max(1, Math.min(connectMs, untilMs - monotonicMs())),
   )
-  const detour = server.path?.detour
-  if (detour && detour.port !== address.port) {
+  const blackHoleAddress = server.path?.blackHoleAddress
+  if (blackHoleAddress && blackHoleAddress.port !== address.port) {
     // The path was cut while this connection was opened.
     tcpSocket.destroy()
     throw new RequestFailure('connect', 'reset')

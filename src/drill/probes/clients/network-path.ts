@@ -13,7 +13,7 @@ export class NetworkPath {
   #blackHole: Server | undefined
 
   /** Where new connections lead while the path is cut. */
-  get detour(): ServerAddress | undefined {
+  get blackHoleAddress(): ServerAddress | undefined {
     if (!this.#blackHole) return undefined
 
     const { port } = this.#blackHole.address() as AddressInfo

@@ -69,7 +69,7 @@ export class WatchProbe {
     )
     const isStale = this.#undeliveredWrites.some((write) => write.atMs <= dueMs)
 
-    const failure = this.watcher.downAt(dueMs) ?? (isStale ? 'stale' : '')
+    const failure = this.watcher.getDisconnectReason(dueMs) ?? (isStale ? 'stale' : '')
     const tookMs = failure === '' ? this.#lagMs : monotonicMs() - dueMs
     this.buffer.add({ ...this.requestClass, dueMs, endMs: dueMs + tookMs, why: failure })
   }

@@ -59,7 +59,7 @@ export class Watcher {
    * The reason why the watch was not connected at this time. Undefined = it was connected, or there
    * is nothing to watch.
    */
-  downAt(atMs: number): string | undefined {
+  getDisconnectReason(atMs: number): string | undefined {
     return this.#outages.findLast(
       (outage) => outage.fromMs <= atMs && (outage.toMs === undefined || outage.toMs > atMs),
     )?.reason

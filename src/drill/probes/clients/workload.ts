@@ -74,7 +74,7 @@ export class ConfigMapWorkload {
       id: `reader-${target.name}`,
       endpoint: target.name,
       client: createKeepAliveClient(target.server, timeouts),
-      usedMs: 0,
+      lastUsedMs: 0,
       busy: false,
     }))
   }

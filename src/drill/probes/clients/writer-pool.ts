@@ -11,7 +11,7 @@ export interface WorkloadClient {
   id: string
   endpoint: string
   client: ProbeClient
-  usedMs: number
+  lastUsedMs: number
 }
 
 /**
@@ -39,12 +39,12 @@ export class WriterPool {
       id: `writer-${++this.#lastId}`,
       endpoint: 'endpoint',
       client: createKeepAliveClient(this.server, this.timeouts),
-      usedMs: 0,
+      lastUsedMs: 0,
     }
   }
 
   release(writer: WorkloadClient, outcome: Outcome): void {
-    writer.usedMs = monotonicMs()
+    writer.lastUsedMs = monotonicMs()
     // A write with an unknown outcome may still take effect during the next operation, so that one
     // is recorded under a new client id.
     if (outcome === 'unknown') writer.id = `writer-${++this.#lastId}`
@@ -54,9 +54,9 @@ export class WriterPool {
   /** Closes connections that were opened during an outage and are no longer needed. */
   closeIdle(): void {
     const cutoffMs = monotonicMs() - idleTimeoutMs
-    const expiredWriters = this.#idle.filter((writer) => writer.usedMs < cutoffMs)
+    const expiredWriters = this.#idle.filter((writer) => writer.lastUsedMs < cutoffMs)
 
-    this.#idle = this.#idle.filter((writer) => writer.usedMs >= cutoffMs)
+    this.#idle = this.#idle.filter((writer) => writer.lastUsedMs >= cutoffMs)
     this.#count -= expiredWriters.length
     for (const writer of expiredWriters) writer.client.close()
   }

@@ -40,7 +40,7 @@ export class AddressOwnership {
   /** Time of the last report that said whether it has the address. */
   knownMs = 0
   /** Time of the last report of any kind. */
-  heardMs = Number.NEGATIVE_INFINITY
+  lastReportMs = Number.NEGATIVE_INFINITY
   /** A session has started and has not reported yet whether the machine has the address. */
   #isNewSession = true
 
@@ -56,7 +56,7 @@ export class AddressOwnership {
 
     clock.observe(remoteMs, kind === 'hello', nowMs)
     const atMs = clock.toLocal(remoteMs)
-    this.heardMs = atMs
+    this.lastReportMs = atMs
 
     const lastPeriod = this.held.at(-1)
     if (kind === 'hello') this.#isNewSession = true
@@ -188,7 +188,7 @@ export const sampleOwners = (
     },
     listUnresponsive: () =>
       [...ownershipByMachine]
-        .filter(([, ownership]) => monotonicMs() - ownership.heardMs > 2000)
+        .filter(([, ownership]) => monotonicMs() - ownership.lastReportMs > 2000)
         .map(([name]) => name),
   }
 }

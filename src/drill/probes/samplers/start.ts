@@ -40,7 +40,7 @@ export interface Samplers {
   roles(): Promise<Roles>
   etcdMembers(): MemberObservation[]
   /** Sources that are not sampled now, with the reason. */
-  blind(): string[]
+  listUnresponsiveSamplers(): string[]
   /**
    * Resolves when leader, leases and holder are known, or at the deadline with a list of what is
    * missing.
@@ -130,7 +130,8 @@ export const startSamplers = ({
     }),
     roles: () => observeRoles(sources),
     etcdMembers: () => etcd.members(),
-    blind: () => (owners?.listUnresponsive() ?? []).map((name) => `addresses of ${name}`),
+    listUnresponsiveSamplers: () =>
+      (owners?.listUnresponsive() ?? []).map((name) => `addresses of ${name}`),
     ready: async (withinMs) => {
       const untilMs = monotonicMs() + withinMs
       for (;;) {

@@ -9,7 +9,7 @@ export interface Drawing {
   endpoint: { text: string; caption: string; mark?: Mark }
   tiles: readonly Tile[]
   /** Returns the status to show in a zone's title bar. */
-  noteOn: (zone: string) => { mark: Mark; text: string } | undefined
+  getZoneStatus: (zone: string) => { mark: Mark; text: string } | undefined
   /**
    * The width to fill, in pixels. By default the drawing is as wide as its zones need, and shrinks
    * with the page.
@@ -19,7 +19,7 @@ export interface Drawing {
 
 const drawZone = (
   { name, x, y, width, height }: PlacedZone,
-  note: ReturnType<Drawing['noteOn']>,
+  note: ReturnType<Drawing['getZoneStatus']>,
 ): Markup => {
   const maxNameLength = note ? Math.max(6, (width - 150) / 7.5) : (width - 70) / 7.5
   const title = html`<text x="${px(x + zonePadding)}" y="${px(y + 22)}" font-size="12.5" font-weight="650" \
@@ -40,7 +40,7 @@ ${name !== '' && [title, verdict]}`
  * of machines per zone. It avoids `style` attributes, which the dashboard's content security policy
  * forbids.
  */
-export const drawMap = ({ label, endpoint, tiles, noteOn, width }: Drawing): Markup => {
+export const drawMap = ({ label, endpoint, tiles, getZoneStatus, width }: Drawing): Markup => {
   const top = width === undefined ? 118 : 94
   const zones = placeZones(tiles, top, width && width - 3)
   const totalWidth = Math.max(
@@ -82,7 +82,7 @@ fill="none" stroke="var(--${colour}-fill)" stroke-width="3.5" stroke-linejoin="r
 width="${displayWidth}" viewBox="${px(Math.min(-1, middle - endpointWidth / 2 - 2))} 0 ${px(Math.max(totalWidth, endpointWidth + 2) + 3)} ${px(height + 2)}" \
 role="img" aria-label="${label}">
 ${(zones.length > 1 || holderWires.length === 0) && wires}\
-${zones.map((zone) => drawZone(zone, noteOn(zone.name)))}${holderWires}
+${zones.map((zone) => drawZone(zone, getZoneStatus(zone.name)))}${holderWires}
 <rect x="${px(middle - endpointWidth / 2)}" y="2" width="${px(endpointWidth)}" height="60" rx="10" \
 fill="var(--${colour}-wash)" stroke="var(--${colour}-fill)" stroke-width="1.5"/>
 <text x="${px(middle)}" y="27" text-anchor="middle" font-size="15" font-weight="650">\

@@ -25,7 +25,7 @@ export const drawReportTopology = (report: DrillReport): Markup => {
         mark: verdict ? getDomainMark(verdict) : 'plain',
       }
     }),
-    noteOn: (zone) => {
+    getZoneStatus: (zone) => {
       const verdict = verdicts.get(`zone ${zone}`)
       return verdict && { mark: getDomainMark(verdict), text: verdict }
     },

@@ -156,7 +156,7 @@ export const applyWithRetries = async (
 
     pending = [...errors.keys()]
     if (pending.length === 0) return true
-    ctx.forgetApi()
+    ctx.resetApiClient()
 
     // Stop at a permanent rejection, because the other objects may be waiting for that one.
     const canRetry = [...errors.values()].every(isRetryable)

@@ -76,7 +76,7 @@ const withKubeconfig = async <T>(
     connect()
       .catch((error: unknown) => {
         discardError(error)
-        ctx.forgetApi()
+        ctx.resetApiClient()
         return connect()
       })
       .then(

@@ -60,7 +60,10 @@ export interface AddonObjectSet {
   /** `client` is absent while no API server responds. */
   objects(ctx: StepContext, client?: KubernetesClient): Promise<KubernetesObject[]>
   /** What a running cluster loses when these objects are added for the first time. */
-  lossesThrough?(client: KubernetesClient, added: readonly KubernetesObject[]): Promise<Loss[]>
+  findLossesFromAdding?(
+    client: KubernetesClient,
+    added: readonly KubernetesObject[],
+  ): Promise<Loss[]>
   /**
    * Removes what previous objects have left on the nodes. They are still recorded then, so an
    * interrupted run continues.
@@ -179,8 +182,8 @@ const observeObjects = async (
     .map(({ desired }) => desired)
 
   // Only checked for the plan: while the step runs, the same change's manifests add their objects.
-  if (set.lossesThrough && added.length > 0 && (await ctx.inService())) {
-    losses.push(...(await set.lossesThrough(client, added)))
+  if (set.findLossesFromAdding && added.length > 0 && (await ctx.inService())) {
+    losses.push(...(await set.findLossesFromAdding(client, added)))
   }
 
   const [firstRemoved] = [...leaving, ...previous]

@@ -33,7 +33,7 @@ const withoutSecondDefault = async (
 
 const builtIn: AddonObjectSet = {
   name: 'built-in',
-  lossesThrough: findPolicyLosses,
+  findLossesFromAdding: findPolicyLosses,
   cleanUp: removePolicyRules,
   objects: async ({ cluster, reissuedCaCertificates = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) =>

@@ -131,15 +131,12 @@ export const withEncryptionRounds = async (
     const preparations = keys.next === undefined ? [prepareRewrite] : []
     const aim = describeAim(keys, next)
     rounds.push(
-      advanceKeys(
-        { cluster, absent, addons, measure, aim, preparations, getsKeys: keyRecipients },
-        next,
-      ),
+      advanceKeys({ cluster, absent, addons, measure, aim, preparations, keyRecipients }, next),
     )
   }
 
   if (!keys.rotates) return rounds
 
   const lastRound = rounds.at(-1) as Round
-  return rounds.with(-1, { ...lastRound, conclude: toKeyEdit({ ...keys, rotates: false }) })
+  return rounds.with(-1, { ...lastRound, recordCompletion: toKeyEdit({ ...keys, rotates: false }) })
 }

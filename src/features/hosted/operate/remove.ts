@@ -11,7 +11,7 @@ import { problem } from '../../../model/problem.js'
 import { openHostCluster } from '../../../operate/access/host-cluster.js'
 import { renderUnpinHostedImagesScript } from '../../../operate/reconcile/install/upload.js'
 import { readApplied } from '../../../operate/state/applied.js'
-import { getStateDir, getStateRoot, type Place } from '../../../operate/state/state.js'
+import { getStateDir, getStateRoot, type ProviderName } from '../../../operate/state/state.js'
 import { renderGuestRoutesRemoval } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 
@@ -100,7 +100,7 @@ export const listHostedClusters = async (client: KubernetesClient): Promise<stri
 export const removeHosted = async (
   guest: string,
   emit: Emit,
-  location: { place: Place; host?: Cluster } = { place: 'lab' },
+  location: { place: ProviderName; host?: Cluster } = { place: 'lab' },
 ): Promise<void> => {
   const host = location.host ?? (await findHostCluster(guest))
   if (!host) return

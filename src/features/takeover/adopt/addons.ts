@@ -9,7 +9,7 @@ import type { DiscoveredObject } from '../../../model/discovery.js'
 import { dnsServiceIp } from '../../../render/subnet.js'
 import { corefileSettings } from './corefile.js'
 import { compact, type Draft, parseYamlMapping, withoutDefaults } from './draft.js'
-import { isOwned } from './kubelet.js'
+import { checkOwnedField } from './kubelet.js'
 import type { Network } from './network.js'
 
 const findInKubeSystem = (
@@ -100,7 +100,7 @@ export const kubeProxySettings = (
     if (isUnset || (path === 'bindAddress' && value === '0.0.0.0')) return true
 
     const ownedField = ownedKubeProxyFields.find(({ field }) => field === path)
-    return isOwned(draft, { program: 'kube-proxy' }, ownedField, path, value)
+    return checkOwnedField(draft, { program: 'kube-proxy' }, ownedField, path, value)
   })
 
   const keep = { mode: mode || 'iptables', image: daemonSet.spec.template.spec.containers[0].image }

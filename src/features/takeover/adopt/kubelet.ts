@@ -88,7 +88,7 @@ const handledElsewhere =
  * Whether quorate sets this field or flag itself. If the value differs from quorate's, this records
  * an obstacle, or only a note for a timing setting.
  */
-export const isOwned = (
+export const checkOwnedField = (
   draft: Draft,
   source: { machine?: string; program: string },
   owned: OwnedField | undefined,
@@ -137,7 +137,7 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       value === '0s' ||
       handledElsewhere.test(path) ||
       isDeepStrictEqual(defaultFields[path], value) ||
-      isOwned(
+      checkOwnedField(
         draft,
         source,
         ownedKubeletFields.find(({ field }) => field === path),
@@ -159,7 +159,7 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
     }
 
     const ownedField = ownedKubeletFields.find(({ flag }) => flag === name)
-    return !isOwned(draft, source, ownedField, `--${name}`, value)
+    return !checkOwnedField(draft, source, ownedField, `--${name}`, value)
   }
 
   const { kubeletVersion, lag } = getKubeletVersionSkew(draft, host)

@@ -72,17 +72,19 @@ export const buildTakeoverContribution = async (session: Session): Promise<Contr
   return {
     stages: hasStage ? [takeoverStage(needs)] : [],
     around: {
-      'machines/configure': pods.noting,
+      'machines/configure': pods.withReadyPodsRecorded,
       'control-plane/start': (start) =>
-        pods.noting(withKubernetesService(start, connections?.apiServers ?? new Map())),
+        pods.withReadyPodsRecorded(
+          withKubernetesService(start, connections?.apiServers ?? new Map()),
+        ),
       'cluster/objects': withoutSpareSlice,
     },
     work: {
       'takeover/names': serveNewNames,
       'takeover/files': setOriginalFilesAside,
       'takeover/balancers': takeOverBalancers,
-      'takeover/flags': pods.noting(unsetKubeletExtraArgs),
-      'takeover/pods': pods.awaiting,
+      'takeover/flags': pods.withReadyPodsRecorded(unsetKubeletExtraArgs),
+      'takeover/pods': pods.waitUntilReadyAgain,
     },
   }
 }

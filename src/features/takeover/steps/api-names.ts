@@ -28,6 +28,6 @@ export const serveNewNames: StepWork = {
   },
   run: async (ctx, machine) => {
     await ctx.fleet.machine(machine).write((await getServingFiles(ctx, machine)) ?? [])
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
   },
 }

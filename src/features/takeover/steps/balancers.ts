@@ -194,7 +194,7 @@ const runHandOverCommand = async (
   const { exit, stderr } = await ctx.fleet
     .machine(machine)
     .sh(unitScript, { timeoutMs: 300_000, allowFailure: true })
-  ctx.forget(machine)
+  ctx.invalidateCache(machine)
   if (exit !== 0) throw new HandOverError(machine, stderr.trim())
 }
 
@@ -205,7 +205,7 @@ const inspectWhenIdle = async (ctx: StepContext): Promise<Balancer[]> => {
   const waitScript = `while systemctl is-active --quiet ${handOverUnit}; do sleep 0.5; done`
   for (const { name } of await inspectBalancers(ctx)) {
     await ctx.fleet.machine(name).sh(waitScript, { timeoutMs: 300_000 })
-    ctx.forget(name)
+    ctx.invalidateCache(name)
   }
 
   return inspectBalancers(ctx)

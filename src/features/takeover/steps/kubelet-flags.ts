@@ -30,7 +30,7 @@ export const unsetKubeletExtraArgs: StepWork = {
     await target.write([dropIn])
     await target.sh('systemctl daemon-reload', { timeoutMs: 60_000 })
     await notifyUnit(ctx, machine, 'kubelet.service', 'restart')
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
 
     ctx.emit({
       type: 'note',

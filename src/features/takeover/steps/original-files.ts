@@ -115,7 +115,7 @@ export const setOriginalFilesAside: StepWork = {
     await ctx.fleet
       .machine(machine)
       .sh(guestScript('steps/set-owners-files-aside.sh', parameters), { timeoutMs: 120_000 })
-    ctx.forget(machine)
+    ctx.invalidateCache(machine)
 
     ctx.emit({
       type: 'note',

@@ -172,10 +172,10 @@ const waitForPods = async (
  */
 export const readyPodsWork = (
   nodes: readonly string[],
-): { noting(restart: StepWork): StepWork; awaiting: StepWork } => {
+): { withReadyPodsRecorded(restart: StepWork): StepWork; waitUntilReadyAgain: StepWork } => {
   const readyPodsByNode = new Map<string, ReadyPods>()
   return {
-    noting: (restart) => ({
+    withReadyPodsRecorded: (restart) => ({
       observe: restart.observe,
       run: async (ctx, machine) => {
         if (nodes.includes(machine) && !readyPodsByNode.has(machine)) {
@@ -184,7 +184,7 @@ export const readyPodsWork = (
         await restart.run(ctx, machine)
       },
     }),
-    awaiting: {
+    waitUntilReadyAgain: {
       observe: async (_, machine) =>
         readyPodsByNode.get(machine)?.size
           ? { state: 'todo', reason: 'its kubelet has restarted' }

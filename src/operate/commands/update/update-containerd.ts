@@ -53,7 +53,7 @@ export const findContainerdUpdate: FindUpdate = async (
       if (versions.length > 0) await installBinaries.run(ctx, machine)
 
       await notifyUnit(ctx, machine, unit, 'restart')
-      ctx.forget(machine)
+      ctx.invalidateCache(machine)
     },
   }
 

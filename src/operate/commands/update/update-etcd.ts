@@ -54,7 +54,7 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
       if (runsAsPod(machine)) await restartEtcdPod(ctx, machine)
       if (versions.length > 0) await installBinaries.run(ctx, machine)
       if (!runsAsPod(machine)) await notifyUnit(ctx, machine, unit, 'restart')
-      ctx.forget(machine)
+      ctx.invalidateCache(machine)
     },
   }
 

@@ -45,7 +45,7 @@ const buildRounds = async (
   scope: ApplyScope,
 ): Promise<Round[]> => {
   const { state } = context.target
-  const { repair, further: extraRounds = [] } = scope
+  const { repair, extraRounds = [] } = scope
 
   // There are several rounds if new machines join before others leave, or if etcd moves.
   const [firstRound, ...otherRounds] = await buildClusterFileRounds(context, previous, scope)

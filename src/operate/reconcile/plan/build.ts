@@ -173,8 +173,9 @@ export const buildCluster = async (
   )
 
   // With unreachable machines, the tree has no health check step, so run the checks once here.
-  if (unreachableMachines.length > 0)
+  if (unreachableMachines.length > 0) {
     checks = await checkUntilStable(await getObserveOptions(session))
+  }
   await recordAddonOutcome(session, outcome)
   await recordApplied(record)
   if (outcome.results.some(isPassedHealthCheck)) await endTakeover(session)

@@ -50,7 +50,7 @@ export const assumeEarlierRound = async (
   const comparisons = names.map(async (name) => {
     const files = predictedFiles.get(name) ?? {}
     await ctx.facts(name)
-    ctx.learn(name, { files })
+    ctx.updateCachedFacts(name, { files })
 
     // A new machine's files are not known yet. They list the other machines, so assume a change.
     const desiredFiles = await ctx.desired(name)

@@ -58,7 +58,7 @@ export const planRounds = (context: ChangeContext<PlanOptions>, scope: ApplyScop
  * under `first`, and the key-only rounds after it are listed in `later`.
  */
 const combinePlans = (plans: Plan[], rounds: readonly Round[], baseline: Baseline): Plan => {
-  const mainIndex = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
+  const mainIndex = rounds.findLastIndex(({ keyRecipients }) => !keyRecipients)
   const mainPlan = plans.slice(0, mainIndex + 1).reduce((first, plan) => ({ ...plan, first }))
   const laterPlans = plans.slice(mainIndex + 1)
   const versionChange = resolveVersionChange(baseline)
@@ -84,7 +84,7 @@ const planRound = async (
   earlierRound: Forecast | undefined,
   isLast: boolean,
 ): Promise<Forecast> => {
-  const { cluster, aim, getsKeys } = requestedRound
+  const { cluster, aim, keyRecipients } = requestedRound
   await editDraft(draft, requestedRound.keyEdits ?? [])
 
   const round = earlierRound
@@ -131,8 +131,8 @@ const planRound = async (
       })
 
     if (!earlierRound) return observe()
-    if (getsKeys && isDeepStrictEqual(cluster, earlierRound.cluster)) {
-      return planKeyOnlyRound(earlierRound.phases, getsKeys)
+    if (keyRecipients && isDeepStrictEqual(cluster, earlierRound.cluster)) {
+      return planKeyOnlyRound(earlierRound.phases, keyRecipients)
     }
 
     const changedMachines = await assumeEarlierRound(session, earlierRound.files)

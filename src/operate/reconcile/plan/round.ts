@@ -51,9 +51,9 @@ export interface Round extends BuildOptions {
   preparations?: readonly Preparation[]
   keyEdits?: readonly KeyEdit[]
   /** For a round that changes only keys, after the file is applied: the machines that get them. */
-  getsKeys?: readonly MachineSpec[]
+  keyRecipients?: readonly MachineSpec[]
   /** Records locally that the round is complete. */
-  conclude?: KeyEdit
+  recordCompletion?: KeyEdit
 }
 
 /** What a command applies, apart from its cluster. */
@@ -70,7 +70,7 @@ export interface ApplyScope extends Omit<BuildOptions, 'previous' | 'goal'> {
    */
   repair?: readonly Preparation[]
   /** The command's own rounds, after all others. */
-  further?: readonly Round[]
+  extraRounds?: readonly Round[]
 }
 
 /** Returns the target for a round. An intermediate cluster gets its own connections. */

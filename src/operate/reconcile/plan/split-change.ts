@@ -132,8 +132,9 @@ export const splitChange = async (
     oldBalancers.length > 0 && findNewBalancers(recordedSpecs, target.cluster).length > 0
 
   const joinParts: ChangePart[] = []
-  if (clusterWithNewMembers)
+  if (clusterWithNewMembers) {
     joinParts.push({ cluster: clusterWithNewMembers, aim: 'new etcd members join' })
+  }
   if (overlapCluster) {
     const aim = movesEtcd ? 'the API servers use the new etcd members' : 'the new machines join'
     joinParts.push({ cluster: overlapCluster, aim })

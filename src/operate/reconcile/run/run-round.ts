@@ -25,7 +25,7 @@ import { runTree } from '../../change/engine.js'
 import { collectStages, type StageTime } from '../../change/stages.js'
 import type { ApplyOptions } from '../../options.js'
 import { readRecordedDigest } from '../../state/applied.js'
-import type { Place } from '../../state/state.js'
+import type { ProviderName } from '../../state/state.js'
 import { type Bundles, createBundles } from '../install/bundles-by-architecture.js'
 import { getBundleMetadata, toLabImage } from '../install/prepare-bundle.js'
 import { createBundleUploader, createHostedImageUploader } from '../install/upload.js'
@@ -37,7 +37,7 @@ import { type MeasuredRound, measureRound } from './measure-round.js'
 export interface ApplyResult {
   cluster: Cluster
   /** Where its machines are. */
-  place: Place
+  place: ProviderName
   /** Number of steps that changed something. `changes` lists them with their reasons. */
   changed: number
   changes: { step: string; reason: string }[]
@@ -77,7 +77,7 @@ const prepareBundles = async (
 
   // The cached facts are stale by the time a bundle is ready, so drop them.
   if (cluster.hosted || wasNeeded.includes(true)) {
-    for (const { name } of cluster.machines) ctx.forget(name)
+    for (const { name } of cluster.machines) ctx.invalidateCache(name)
   }
 }
 

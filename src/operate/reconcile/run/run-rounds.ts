@@ -31,7 +31,7 @@ export const runRounds = async (
       const roundPlan = plan && (plans[i] ?? { steps: [] })
       const roundContext = { ...context, target: getRoundTarget(target, round) }
       results.push(await runRound(roundContext, round, roundPlan))
-      await round.conclude?.(target.state.pki, options.emit)
+      await round.recordCompletion?.(target.state.pki, options.emit)
     }
 
     return results.reduce(mergeResults)

@@ -15,7 +15,7 @@ import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import type { HostFacts } from '../../../preflight/facts.js'
 import { gatherPreflightFacts, testHostConnections } from '../../../preflight/gather.js'
 import { inspectQueues } from '../../../preflight/queue.js'
-import { commonRules, rules } from '../../../preflight/rules.js'
+import { crossHostRules, rules } from '../../../preflight/rules.js'
 import { etcdDataDir } from '../../../render/etcd.js'
 import type { Target } from '../../access/cluster-target.js'
 import { getOwnedHosts, readClusterCADigests } from '../../access/ownership.js'
@@ -88,7 +88,7 @@ const evaluateRules = (
   }
 
   problems.push(
-    ...commonRules.flatMap((rule) =>
+    ...crossHostRules.flatMap((rule) =>
       rule({ cluster, facts: orderedFacts, failures: connectionFailures }),
     ),
   )

@@ -41,7 +41,7 @@ beforeEach(async () => {
   expect(await watcher.begin('a', neverMs)).toBe(true)
 
   await proxy.set('refuse')
-  await expect.poll(() => watcher.downAt(monotonicMs())).toBeDefined()
+  await expect.poll(() => watcher.getDisconnectReason(monotonicMs())).toBeDefined()
 })
 
 afterEach(async () => {

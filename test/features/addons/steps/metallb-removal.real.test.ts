@@ -21,7 +21,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       cluster: { ...clusterWithPool, loadBalancer },
       fleet: fakeFleet(clusterWithPool.machines),
       api: async () => server.client,
-      forgetApi: () => {},
+      resetApiClient: () => {},
       emit: () => {},
       ...overrides,
     })

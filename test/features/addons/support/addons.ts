@@ -5,7 +5,7 @@ export const createAddonContext = (server, addons, overrides = {}) => ({
   cluster: { ...demo, addons },
   fleet: fakeFleet(demo.machines),
   api: async () => server.client,
-  forgetApi: () => {},
+  resetApiClient: () => {},
   emit: () => {},
   ...overrides,
 })

@@ -30,7 +30,7 @@ const setUp = ({
   const ctx = {
     cluster,
     fleet,
-    forget: () => {},
+    invalidateCache: () => {},
     adopted: {
       machines: new Map(
         cluster.machines.map(({ name }) => [

@@ -27,7 +27,7 @@ const createContext = (objects: readonly string[] | undefined): StepContext => {
     }),
   }
 
-  return { api: async () => client, forgetApi: () => {} } as unknown as StepContext
+  return { api: async () => client, resetApiClient: () => {} } as unknown as StepContext
 }
 
 describe('APIs that a new version removes', () => {

@@ -61,7 +61,7 @@ export const compareVipManagerFiles = async (
   findDifferentFiles(ctx, facts, await listManagerFiles(ctx, facts.machine))
 
 const writeManagerFiles = async (ctx: StepContext, name: string): Promise<void> => {
-  ctx.forget(name)
+  ctx.invalidateCache(name)
   const facts = await ctx.facts(name)
   const comparisons = await compareVipManagerFiles(ctx, facts)
 
@@ -83,7 +83,7 @@ const writeManagerFiles = async (ctx: StepContext, name: string): Promise<void> 
     await machine.sh(renderKeepCopiesScript(preexistingPaths), { timeoutMs })
   }
   await machine.write(withRecords(files))
-  ctx.forget(name)
+  ctx.invalidateCache(name)
 }
 
 const findReachableBalancer = async (
@@ -120,7 +120,7 @@ export const listReachableBalancers = async (
 export const listBalancerNames = ({ cluster }: StepContext): string[] =>
   balancers(cluster).map(({ name }) => name)
 
-export const createVipSite = (ctx: StepContext, { units }: VirtualIpManager): VipContext => {
+export const createVipContext = (ctx: StepContext, { units }: VirtualIpManager): VipContext => {
   // Remembered so that an unreachable machine costs its timeout only once.
   const unreachableNames = new Set<string>()
 

@@ -43,7 +43,7 @@ export const countHolderChanges = (
 }
 
 /** Watches a running cluster, and counts how often its virtual IP and its leaders move. */
-export const watchMoves = (
+export const countFailovers = (
   file: string | undefined,
   durationMs: number,
   options: CommandOptions,
