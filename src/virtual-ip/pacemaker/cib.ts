@@ -63,7 +63,9 @@ const clusterOptions = (times: PacemakerTimes, id = `${idPrefix}options`): CibOb
       'dc-deadtime': duration(times.deadtimeMs),
       // Added to the timeout of an action whose result does not arrive. The default is a minute.
       // Added to the timeout of an action whose result does not arrive. Shortened from the default
-      // of a minute. Effectively disables throttling, which would delay actions on a busy machine.
+      // of a minute.
+      'cluster-delay': duration(times.tokenMs + times.consensusMs),
+      // Effectively disables throttling, which would delay actions on a busy machine.
       'load-threshold': '1000%',
       'pe-input-series-max': 100,
       'pe-warn-series-max': 100,
