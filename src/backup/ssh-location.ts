@@ -64,7 +64,7 @@ export const openSshLocation = (text: string, host: string, directory: string): 
         throw new Error(
           signal
             ? `no progress for ${stallMs / 1000} s`
-            : lastLine(stderr) || `ssh ended with status ${code}`,
+            : lastLine(stderr) || `ssh exited with status ${code}`,
         )
       }
     })

@@ -156,7 +156,7 @@ const emptyNode = async (
   const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
 
   const evictedPods: EvictedPods = new Map()
-  let waitingFor = 'its pods to end'
+  let waitingFor = 'its pods to terminate'
   let total = 0
   let lastProgress = { state: '', atMs: 0 }
 
@@ -231,7 +231,7 @@ const emptyNode = async (
       const gracePeriodsMs = remainingPods.map((pod) =>
         isPodTerminating(pod) ? getGracePeriodMs(pod) : 0,
       )
-      waitingFor = refusal ?? `${remainingPods.map(podName).join(', ')} to end`
+      waitingFor = refusal ?? `${remainingPods.map(podName).join(', ')} to terminate`
       throwIfStalled(`${remainingPods.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
       return undefined
     }

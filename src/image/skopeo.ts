@@ -93,7 +93,7 @@ const runSkopeo = async (
     if (result.exit === 0) return result.stdout
 
     const error = parsePullError(
-      lastLine(result.stderr) || `skopeo ended with status ${result.exit}`,
+      lastLine(result.stderr) || `skopeo exited with status ${result.exit}`,
       registry,
     )
 

@@ -62,7 +62,7 @@ export class ProblemError extends Error {
 
     return data.exit === undefined
       ? code
-      : `${data.command ?? 'a command'} ended with status ${data.exit}`
+      : `${data.command ?? 'a command'} exited with status ${data.exit}`
   }
 }
 

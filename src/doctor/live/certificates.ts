@@ -64,7 +64,7 @@ const suggestRenewal = (certificateGroup: readonly DiscoveredCertificate[]): str
       !path.includes('kubelet.conf'),
   )
   if (!isManagedByKubeadm) {
-    return ['# Issue them again, and restart their programs.']
+    return ['# Issue them again, and restart their components.']
   }
 
   return [

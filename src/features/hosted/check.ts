@@ -107,7 +107,7 @@ const evaluateEndpoints = (
 
 const reachability = defineCheck({
   id: 'hosted/reached',
-  description: 'an API server answers /readyz at every node of the host cluster that has one',
+  description: 'an API server responds to /readyz at every node of the host cluster that has one',
   needs: ['hosted', 'api-servers'],
   after: ['hosted/replicas'],
   applies: isHosted,
