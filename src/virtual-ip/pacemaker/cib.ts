@@ -62,8 +62,6 @@ const clusterOptions = (times: PacemakerTimes, id = `${idPrefix}options`): CibOb
       'no-quorum-policy': 'stop',
       'dc-deadtime': duration(times.deadtimeMs),
       // Added to the timeout of an action whose result does not arrive. The default is a minute.
-      // Added to the timeout of an action whose result does not arrive. Shortened from the default
-      // of a minute.
       'cluster-delay': duration(times.tokenMs + times.consensusMs),
       // Effectively disables throttling, which would delay actions on a busy machine.
       'load-threshold': '1000%',
