@@ -23,6 +23,7 @@ import { renderKubeletUnit, renderProxyDropIn } from '../../src/render/systemd.j
 import { renderKubeletFlags, renderWorkerKubeletConfig } from '../../src/render/worker-kubelet.js'
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { renderKeepalivedDropIn } from '../../src/virtual-ip/keepalived/files.js'
+import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
 import { colocated, externalEtcd, fast, getTestPodCidr, named, stacked } from './clusters.js'
 
 const lab = { lab: true }
@@ -50,6 +51,7 @@ const texts: Record<string, () => string> = {
     renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0'),
   'keepalived-m-2-fast': () =>
     renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'eth1'),
+  'pacemaker-cib-fast': () => renderCib(stacked({ balancer: 'haproxy-pacemaker' }), fast),
   'kubeadm-stacked-lab': () => renderKubeadmConfig(stacked(), named(stacked(), 'cp-1'), fast, lab),
   'kubelet-worker-lab': () =>
     renderWorkerKubeletConfig(stacked(), named(stacked(), 'w-1'), fast, lab) +
