@@ -1,3 +1,4 @@
+import { toMebibytes } from '../base/quantity.js'
 import type { SnapshotResult } from '../client/etcd-snapshot.js'
 import { compactDeadlineMs } from '../etcd/reclaim.js'
 import { storeDeadlineMs } from '../etcd/whole-store.js'
@@ -9,7 +10,6 @@ import { type LocalSnapshot, withScratchEtcd } from './scratch-etcd.js'
  * anybody could delete objects.
  */
 const maxQuotaShare = 0.98
-const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
  * Replaces a snapshot with one of the same objects, without history, free pages and alarms. The

@@ -24,3 +24,6 @@ export const parseMilliValue = (quantity = '0'): number => {
   const power = prefixPowers[prefix === 'K' ? 'k' : prefix] ?? 0
   return Math.round(Number(digits) * (binary ? 1024 : 1000) ** power * 1000)
 }
+
+/** Rounds a size to whole MiB, for messages. */
+export const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)

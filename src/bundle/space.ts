@@ -1,4 +1,5 @@
 import { mkdir, statfs } from 'node:fs/promises'
+import { toMebibytes } from '../base/quantity.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 
@@ -7,8 +8,6 @@ import { problemCodes } from '../model/problem-codes.js'
  * 1.1, root file system 0.4, plus temporary files.
  */
 export const coldBuildBytes = 5 * 1024 ** 3
-
-const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
  * Throws cache-disk-full before any work starts if the disk of a directory has less than

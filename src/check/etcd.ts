@@ -1,5 +1,6 @@
 // Health checks of etcd's membership, leadership, data consistency and storage.
 
+import { toMebibytes } from '../base/quantity.js'
 import { discardError } from '../base/trace.js'
 import { nearlyFullRatio } from '../etcd/reclaim.js'
 import { isTooLargeToHash, maxHashedBytes } from '../etcd/whole-store.js'
@@ -361,7 +362,6 @@ const hashCheck = defineCheck({
 
 /** etcd's default, if a member does not report its quota. */
 const defaultQuotaBytes = 2 * 1024 ** 3
-const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 const quotaCheck = defineCheck({
   id: 'etcd/space',
@@ -375,14 +375,14 @@ const quotaCheck = defineCheck({
       }
 
       const quota = facts.dbQuotaBytes ?? defaultQuotaBytes
-      const text = `${toMiB(facts.dbSizeBytes)} of ${toMiB(quota)} MiB`
+      const text = `${toMebibytes(facts.dbSizeBytes)} of ${toMebibytes(quota)} MiB`
       return facts.dbSizeBytes > quota * nearlyFullRatio
         ? findingFailed(facts.machine, text)
         : findingOk(facts.machine, text)
     })
 
     const sizes = listReachableMembers(observed).map(({ dbSizeBytes }) => dbSizeBytes ?? 0)
-    const evidence = `at most ${toMiB(Math.max(...sizes))} MiB on ${findings.length} members`
+    const evidence = `at most ${toMebibytes(Math.max(...sizes))} MiB on ${findings.length} members`
     return evaluateFindings(findings, 'etcd-nearly-full', evidence)
   },
 })
@@ -432,7 +432,7 @@ const diskSpaceCheck = defineCheck({
         return findingUnknown(name, 'free space unknown')
       }
 
-      const text = `${toMiB(freeBytes)} MiB free, ${toMiB(databaseBytes + walReserveBytes)} MiB needed`
+      const text = `${toMebibytes(freeBytes)} MiB free, ${toMebibytes(databaseBytes + walReserveBytes)} MiB needed`
       return freeBytes < databaseBytes + walReserveBytes
         ? findingFailed(name, text)
         : findingOk(name, text)

@@ -1,3 +1,4 @@
+import { toMebibytes } from '../base/quantity.js'
 import type { EtcdAlarm } from '../client/etcd-status.js'
 import type { EtcdAccess } from './access.js'
 import { compareStores } from './hashes.js'
@@ -13,8 +14,6 @@ export interface AlarmState {
   /** The alarm was disarmed. */
   ended: boolean
 }
-
-const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 const findAlarmCause = async (
   access: EtcdAccess,

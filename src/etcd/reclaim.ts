@@ -1,3 +1,4 @@
+import { toMebibytes } from '../base/quantity.js'
 import { discardError } from '../base/trace.js'
 import type { EtcdAlarm } from '../client/etcd-status.js'
 import { problemError } from '../model/problem.js'
@@ -5,8 +6,6 @@ import type { EtcdAccess, MemberClient } from './access.js'
 import { type DefragmentResult, defragment } from './defragment.js'
 import { observeVoters, requireMemberList, type Voter } from './members.js'
 import { storeDeadlineMs } from './whole-store.js'
-
-const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /** Allows extra time, because a compaction pauses after each thousand revisions that it deletes. */
 export const compactDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(bytes)

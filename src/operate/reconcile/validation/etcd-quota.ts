@@ -1,10 +1,9 @@
+import { toMebibytes } from '../../../base/quantity.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { nearlyFullRatio } from '../../../etcd/reclaim.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { getEtcdQuotaBytes } from '../../../render/etcd.js'
 import type { ChangeContext } from '../../change/context.js'
-
-const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
  * Refuses to lower the etcd quota if a database has nearly reached the new value. A member that
@@ -33,7 +32,7 @@ export const validateLowerQuota = async ({
     .map(({ machine, size }) =>
       problem(
         'etcd-quota-too-small',
-        { sizeMiB: toMiB(size), quotaMiB: toMiB(quota) },
+        { sizeMiB: toMebibytes(size), quotaMiB: toMebibytes(quota) },
         { machine },
       ),
     )
