@@ -1,10 +1,13 @@
 // The application part of a node's smoke test: lists the workloads with ready pods on the node
 // before a change, and afterwards reports those that have lost pods.
 
+import { describeError } from '../../base/describe-error.js'
 import { sha256 } from '../../base/sha256.js'
+import { until } from '../../base/until.js'
 import { isReady, type KubernetesObject } from '../../client/kubernetes-object.js'
-import type { NodeClient } from '../../drain/access.js'
+import { type NodeClient, queryApiServer } from '../../drain/access.js'
 import { getApplicationName, isPodTerminating, listPodsOnNode, type Pod } from '../../drain/pods.js'
+import type { StepContext } from '../context.js'
 
 type StatusCounter =
   | 'observedGeneration'
@@ -120,4 +123,25 @@ export const describeDegradedApplications = async (
   }
 
   return lines
+}
+
+/** Waits for the node's applications to be ready again, and describes those that are not. */
+export const findApplicationRegressions = async (
+  ctx: StepContext,
+  machine: string,
+  { applications = [] }: { applications?: Application[] | undefined },
+): Promise<string[]> => {
+  if (ctx.acceptLoss || applications.length === 0) return []
+
+  let lines: string[] = []
+  const poll = async (): Promise<string[] | undefined> => {
+    lines = await queryApiServer(
+      ctx,
+      (client) => describeDegradedApplications(client, machine, applications),
+      (error) => [`the API does not respond${error ? `: ${describeError(error)}` : ''}`],
+    )
+    return lines.length === 0 ? lines : undefined
+  }
+
+  return until({ everyMs: 400, withinMs: 180_000, signal: ctx.signal }, poll, () => lines)
 }

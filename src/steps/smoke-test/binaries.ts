@@ -9,10 +9,10 @@ import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
 import { markDrained } from '../drain.js'
 import type { StepWork } from '../step.js'
+import { findApplicationRegressions } from './applications.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
 import { binarySmokeTestPath as baselinePath } from './record.js'
 import {
-  findApplicationRegressions,
   findBootRegressions,
   findNewPodRegressions,
   findNodeRegressions,

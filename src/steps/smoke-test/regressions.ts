@@ -9,7 +9,7 @@ import { observeStartup } from '../../observe/startup.js'
 import type { StepContext } from '../context.js'
 import {
   type Application,
-  describeDegradedApplications,
+  findApplicationRegressions,
   listNodeApplications,
 } from './applications.js'
 import { createTestPod, podFailureKeys, type TestPodFailures } from './test-pod.js'
@@ -26,8 +26,6 @@ export interface NodeBaseline {
 const baselinePodTimeoutMs = 30_000
 /** Much longer than before the change, so that a slow node is not mistaken for a broken one. */
 const testPodTimeoutMs = 120_000
-/** Applications can need minutes to start on another node. */
-const applicationsTimeoutMs = 180_000
 
 /** Polls until the result is final or the timeout expires, and returns the last result. */
 const pollUntilFinal = <Result>(
@@ -161,24 +159,6 @@ export const findNewPodRegressions = async (
   const hasPassed = (failures: TestPodFailures): boolean => listNewFailures(failures).length === 0
 
   return listNewFailures(await runTestPod(ctx, machine, testPodTimeoutMs, hasPassed))
-}
-
-/** Waits for the node's applications to be ready again, and describes those that are not. */
-export const findApplicationRegressions = async (
-  ctx: StepContext,
-  machine: string,
-  { applications = [] }: NodeBaseline,
-): Promise<string[]> => {
-  if (ctx.acceptLoss || applications.length === 0) return []
-
-  const poll = (): Promise<string[]> =>
-    queryApiServer(
-      ctx,
-      (client) => describeDegradedApplications(client, machine, applications),
-      (error) => [`the API does not respond${error ? `: ${describeError(error)}` : ''}`],
-    )
-
-  return pollUntilFinal(ctx, applicationsTimeoutMs, poll, (lines) => lines.length === 0)
 }
 
 /**
