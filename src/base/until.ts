@@ -1,7 +1,10 @@
 import { type Clock, realClock } from './clock.js'
 import { discardError } from './trace.js'
+import { type WaitOptions, whileWaiting } from './waiting.js'
 
 export interface RetryOptions {
+  /** What the user is told if the wait lasts. */
+  waitsFor?: WaitOptions['waitsFor']
   /** Pause between two attempts. */
   everyMs: number
   /** No attempt starts later than this. The first one always starts. */
@@ -15,31 +18,45 @@ export interface RetryOptions {
 /**
  * Polls `attempt` until it returns something other than undefined. After `withinMs`, calls
  * `onTimeout` with the last transient error, if any; it returns the result or throws. Throws the
- * signal's reason as soon as it aborts.
+ * signal's reason as soon as it aborts. An attempt that sees progress can call `extendDeadline`,
+ * which starts `withinMs` again.
  */
-export const until = async <T>(
-  { everyMs, withinMs, signal, isTransient = () => false, clock = realClock }: RetryOptions,
-  attempt: () => Promise<T | undefined>,
+export const until = <T>(
+  options: RetryOptions,
+  attempt: (extendDeadline: () => void) => Promise<T | undefined>,
   onTimeout: (lastError: unknown) => T,
 ): Promise<T> => {
-  const deadlineMs = clock.nowMs() + withinMs
-  let lastError: unknown
+  const { waitsFor, everyMs, withinMs, signal, isTransient, clock = realClock } = options
+  const startedMs = clock.nowMs()
+  let deadlineMs = startedMs + withinMs
 
-  for (;;) {
-    signal?.throwIfAborted()
-
-    try {
-      const value = await attempt()
-      if (value !== undefined) return value
-    } catch (error) {
-      signal?.throwIfAborted()
-      if (!isTransient(error)) throw error
-      discardError(error)
-      lastError = error
-    }
-
-    if (clock.nowMs() + everyMs > deadlineMs) return onTimeout(lastError)
-
-    await clock.sleep(everyMs, signal)
+  const extendDeadline = (): void => {
+    deadlineMs = clock.nowMs() + withinMs
   }
+
+  const poll = async (): Promise<T> => {
+    let lastError: unknown
+
+    for (;;) {
+      signal?.throwIfAborted()
+
+      try {
+        const value = await attempt(extendDeadline)
+        if (value !== undefined) return value
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (!isTransient?.(error)) throw error
+        discardError(error)
+        lastError = error
+      }
+
+      if (clock.nowMs() + everyMs > deadlineMs) return onTimeout(lastError)
+
+      await clock.sleep(everyMs, signal)
+    }
+  }
+
+  if (!waitsFor) return poll()
+
+  return whileWaiting({ waitsFor, withinMs: () => deadlineMs - startedMs }, poll)
 }
