@@ -2,7 +2,6 @@
 
 import { toMebibytes } from '../base/quantity.js'
 import { discardError } from '../base/trace.js'
-import { nearlyFullRatio } from '../etcd/reclaim.js'
 import { isTooLargeToHash, maxHashedBytes } from '../etcd/whole-store.js'
 import { type Cluster, etcdMachines, quorumSize } from '../model/cluster.js'
 import type { EtcdFacts, EtcdMemberFacts, Observed } from '../model/observed.js'
@@ -23,39 +22,14 @@ import {
   withNote,
 } from './check.js'
 import { groupMachinesByValue, reportDisagreement } from './disagreement.js'
-
-/**
- * The names under which the members appear in the facts: machine names, or host:port for an
- * external etcd.
- */
-const listExpectedMembers = (cluster: Cluster): string[] =>
-  cluster.etcd.external
-    ? cluster.etcd.external.endpoints.map((url) => new URL(url).host)
-    : etcdMachines(cluster).map((machine) => machine.name)
-
-/** quorate does not change an external etcd, so only the user can repair it. */
-const hasExternalEtcd = (cluster: Cluster): boolean => cluster.etcd.external !== undefined
-
-const findMemberFacts = (observed: Observed, name: string): EtcdFacts | undefined =>
-  observed.etcd.find((facts) => facts.machine === name)
-
-const listReachableMembers = (observed: Observed): EtcdFacts[] =>
-  observed.etcd.filter((facts) => facts.reachable)
-
-/** Returns a finding for each expected member. It is unknown if the member does not respond. */
-const inspectMembers = (
-  cluster: Cluster,
-  observed: Observed,
-  inspect: (facts: EtcdFacts) => Finding,
-): Finding[] =>
-  listExpectedMembers(cluster).map((name) => {
-    const facts = findMemberFacts(observed, name)
-    if (!facts) return findingUnknown(name)
-
-    return facts.reachable
-      ? inspect(facts)
-      : findingUnknown(name, `does not respond (${facts.error ?? 'no reason'})`)
-  })
+import {
+  findMemberFacts,
+  hasExternalEtcd,
+  inspectMembers,
+  listExpectedMembers,
+  listReachableMembers,
+} from './etcd-findings.js'
+import { alarmCheck, quotaCheck } from './etcd-quota.js'
 
 const parseHostname = (url: string): string => {
   try {
@@ -271,36 +245,6 @@ const votingCheck = defineCheck({
   },
 })
 
-const alarmCheck = defineCheck({
-  id: 'etcd/no-alarm',
-  description: 'no etcd alarm is active',
-  needs: ['etcd'],
-  needsManualRepair: hasExternalEtcd,
-  evaluate: (cluster, observed) => {
-    const getMemberName = (id: string): string =>
-      observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
-
-    const findings = inspectMembers(cluster, observed, (facts) =>
-      facts.alarms ? findingOk(facts.machine) : findingUnknown(facts.machine, 'alarms unknown'),
-    )
-
-    // Several members can report the same alarm, so the description serves as a unique key.
-    const alarms = new Map(
-      observed.etcd
-        .flatMap((facts) => facts.alarms ?? [])
-        .map((entry) => [`${entry.alarm} on ${getMemberName(entry.memberId)}`, entry]),
-    )
-
-    // CORRUPT sorts before NOSPACE. It is more urgent, because etcd then rejects reads too.
-    const [mostUrgent] = [...alarms.values()].sort((a, b) => a.alarm.localeCompare(b.alarm))
-    if (!mostUrgent) return evaluateFindings(findings, 'etcd-alarm', 'none')
-
-    const problemName = mostUrgent.alarm === 'CORRUPT' ? 'etcd-data-corrupt' : 'etcd-alarm'
-    const evidence = [...alarms.keys()].join('; ')
-    return checkFailed(problemName, evidence, { machine: getMemberName(mostUrgent.memberId) })
-  },
-})
-
 /**
  * For databases that are too large to hash on demand. Relies on the CORRUPT alarm instead: the
  * members that quorate runs compare their hashes after each compaction (render/etcd.ts), which
@@ -357,33 +301,6 @@ const hashCheck = defineCheck({
 
     const evidence = `${withHash[0]?.hash} at revision ${revision} on all ${withHash.length}`
     return evaluateFindings(findings, 'etcd-data-differs', evidence)
-  },
-})
-
-/** etcd's default, if a member does not report its quota. */
-const defaultQuotaBytes = 2 * 1024 ** 3
-
-const quotaCheck = defineCheck({
-  id: 'etcd/space',
-  description: 'every etcd database is below 80 % of its quota',
-  needs: ['etcd'],
-  needsManualRepair: () => true,
-  evaluate: (cluster, observed) => {
-    const findings = inspectMembers(cluster, observed, (facts) => {
-      if (facts.dbSizeBytes === undefined) {
-        return findingUnknown(facts.machine, 'database size unknown')
-      }
-
-      const quota = facts.dbQuotaBytes ?? defaultQuotaBytes
-      const text = `${toMebibytes(facts.dbSizeBytes)} of ${toMebibytes(quota)} MiB`
-      return facts.dbSizeBytes > quota * nearlyFullRatio
-        ? findingFailed(facts.machine, text)
-        : findingOk(facts.machine, text)
-    })
-
-    const sizes = listReachableMembers(observed).map(({ dbSizeBytes }) => dbSizeBytes ?? 0)
-    const evidence = `at most ${toMebibytes(Math.max(...sizes))} MiB on ${findings.length} members`
-    return evaluateFindings(findings, 'etcd-nearly-full', evidence)
   },
 })
 
