@@ -2,7 +2,14 @@
 
 import { type Clock, realClock } from '../base/clock.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
-import { isPodTerminating, type Pod, podName } from './pods.js'
+import type { Node } from './cordon.js'
+import {
+  getApplicationName,
+  getControllerRef,
+  isPodTerminating,
+  type Pod,
+  podName,
+} from './pods.js'
 
 export type PodFailureKind =
   | 'not-created'
@@ -21,8 +28,10 @@ interface Diagnosis {
   reason: string
   /** The failure is final once it has lasted this long. Undefined while it may end by itself. */
   finalAfterMs?: number | undefined
-  /** How often the container has exited, in a crash loop. */
+  /** How often it has failed so far, if it fails in a loop. */
   crashes?: number
+  /** The failure may be older than its repair, because the kubelet has not tried again yet. */
+  mayBeOutdated?: boolean
 }
 
 export interface PodFailure extends Diagnosis {
@@ -32,8 +41,12 @@ export interface PodFailure extends Diagnosis {
 }
 
 export interface PodSurroundings {
-  /** Other pods of the cluster. One that terminates may make room. */
+  /** Other pods of the cluster. One may make room as it terminates, or be a dependency. */
   pods?: readonly Pod[]
+  /** The scheduler's message does not say whether a taint is temporary. */
+  nodes?: readonly Node[]
+  /** Says which missing Secret or ConfigMap keeps the kubelet from mounting a volume. */
+  mountError?: string | undefined
   /** The message of the pod's last FailedCreatePodSandBox event. */
   sandboxError?: string | undefined
 }
@@ -72,19 +85,49 @@ const longConfirmationMs = 25_000
 /** Fewer crashes are common while a dependency starts. */
 const crashLoopThreshold = 4
 
+/** A registry behind a firewall takes 30 s to fail each pull. */
+const droppedPullConfirmationMs = 90_000
+
+/** A pod or a node that is still not ready after this time is no longer expected to help others. */
+const startupMs = 300_000
+
+/** A pod that outlives its grace period by this time has a finalizer, or a node that is down. */
+const overdueMs = 60_000
+
 const imageReasons = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName)$/
 const refusedPull = /not found|unauthorized|forbidden|denied|no match for platform|x509/i
-const interruptedPull =
-  /timeout|deadline exceeded|canceled|QPS|too ?many ?requests|reset by peer|\bEOF\b|\b50\d [A-Z]/i
+const droppedPull = /dial tcp \S+: i\/o timeout/
+const transientError =
+  /timeout|is reserved|deadline exceeded|canceled|QPS|too ?many ?requests|reset by peer|\bEOF\b|\b50\d [A-Z]/i
 
 const getStatus = (pod: Pod): PodStatus => pod.status ?? {}
 
-const diagnoseScheduling = (pod: Pod, { pods = [] }: PodSurroundings): Diagnosis => {
+const isOlderThan = (timestamp: unknown, ms: number): boolean =>
+  Date.now() - Date.parse(String(timestamp)) > ms
+
+const isAboutToGo = (pod: Pod): boolean =>
+  isPodTerminating(pod) && !isOlderThan(pod.metadata.deletionTimestamp, overdueMs)
+
+/** Whether a node has a taint that goes away when it has started. */
+const mayBecomeSchedulable = ({ spec }: Node): boolean => {
+  const taints: { key: string; timeAdded?: string }[] = spec?.taints ?? []
+  const startupTaints = taints.filter(({ key }) =>
+    /(not-ready|unreachable|uninitialized)$/.test(key),
+  )
+
+  return (
+    startupTaints.length > 0 &&
+    !startupTaints.some(({ timeAdded }) => isOlderThan(timeAdded, startupMs))
+  )
+}
+
+const diagnoseScheduling = (pod: Pod, { pods = [], nodes = [] }: PodSurroundings): Diagnosis => {
   const { conditions = [], nominatedNodeName } = getStatus(pod)
   const { reason, message = '' } = conditions.find(({ type }) => type === 'PodScheduled') ?? {}
   if (reason !== 'Unschedulable') return { kind: 'starting', reason: 'is not scheduled yet' }
 
-  const mayGetRoom = nominatedNodeName !== undefined || pods.some(isPodTerminating)
+  const mayGetRoom =
+    nominatedNodeName !== undefined || pods.some(isAboutToGo) || nodes.some(mayBecomeSchedulable)
   const isTemporary = /node\.kubernetes\.io\/not-ready|unbound immediate/.test(message)
   return {
     kind: 'unschedulable',
@@ -93,40 +136,76 @@ const diagnoseScheduling = (pod: Pod, { pods = [] }: PodSurroundings): Diagnosis
   }
 }
 
-const diagnosePull = ({ image, state }: ContainerStatus): Diagnosis => {
-  const { reason, message = '' } = state?.waiting ?? {}
-  const cause = message.split(': ').slice(-2).join(': ') || reason
-  const diagnosis: Diagnosis = { kind: 'image', reason: `cannot pull the image ${image}: ${cause}` }
-  if (interruptedPull.test(message)) return diagnosis
+const getPullConfirmationMs = (error: string): number | undefined => {
+  if (droppedPull.test(error)) return droppedPullConfirmationMs
+  if (transientError.test(error)) return undefined
 
-  const finalAfterMs = refusedPull.test(message) ? confirmationMs : longConfirmationMs
-  return { ...diagnosis, finalAfterMs }
+  return refusedPull.test(error) ? confirmationMs : longConfirmationMs
 }
 
-const diagnoseContainer = (container: ContainerStatus): Diagnosis | undefined => {
+const diagnosePull = (pod: Pod, { image = '', state }: ContainerStatus): Diagnosis => {
+  const { reason, message = '' } = state?.waiting ?? {}
+  // The query of a URL can hold a token.
+  const error = message.replace(/\?[^\s"]*[^\s":]/g, '')
+  const cause = error.split(': ').slice(-2).join(': ') || reason
+  const isOld = isOlderThan(pod.metadata.creationTimestamp, confirmationMs)
+
+  return {
+    kind: 'image',
+    reason: `cannot pull the image ${image}: ${cause}`,
+    finalAfterMs: getPullConfirmationMs(error.replaceAll(image, '')),
+    mayBeOutdated: isOld && reason === 'ImagePullBackOff',
+  }
+}
+
+const diagnoseContainer = (pod: Pod, container: ContainerStatus): Diagnosis | undefined => {
   const { name, ready, restartCount = 0, state = {}, lastState = {} } = container
   if (ready) return undefined
 
   const { reason = '', message = reason } = state.waiting ?? {}
-  if (imageReasons.test(reason)) return diagnosePull(container)
-  if (reason === 'CreateContainerConfigError') {
+  if (imageReasons.test(reason)) return diagnosePull(pod, container)
+  if (/^CreateContainer(Config)?Error$/.test(reason)) {
     return {
       kind: 'container-config',
       reason: `cannot create its container ${name}: ${message}`,
-      finalAfterMs: longConfirmationMs,
+      finalAfterMs: transientError.test(message) ? undefined : longConfirmationMs,
     }
   }
 
   const exit = state.terminated ?? lastState.terminated
   if (!exit) return undefined
+  // Every reboot of the node restarts a container once.
+  if (state.running && restartCount <= 1) return undefined
 
   const crashes = state.running ? restartCount : restartCount + 1
   const isLooping = !state.running && crashes >= crashLoopThreshold
   return {
     kind: 'crash-loop',
     reason: `crashes: its container ${name} exited with code ${exit.exitCode} (${exit.reason})`,
-    finalAfterMs: isLooping ? confirmationMs : undefined,
+    finalAfterMs: isLooping ? longConfirmationMs : undefined,
     crashes,
+  }
+}
+
+const diagnoseSetup = (
+  pod: Pod,
+  { mountError, sandboxError }: PodSurroundings,
+): Diagnosis | undefined => {
+  const { conditions = [] } = getStatus(pod)
+  const sandbox = conditions.find(({ type }) => type === 'PodReadyToStartContainers')
+  if (sandbox?.status === 'True') return undefined
+
+  if (mountError) {
+    const reason = `cannot mount a volume: ${mountError}`
+    return { kind: 'container-config', reason, finalAfterMs: longConfirmationMs }
+  }
+  if (!sandboxError) return undefined
+
+  return {
+    kind: 'sandbox',
+    // Each attempt has another sandbox ID.
+    reason: `has no sandbox: ${sandboxError.replace(/^.*sandbox "[0-9a-f]{64}": /, '')}`,
+    finalAfterMs: transientError.test(sandboxError) ? undefined : longConfirmationMs,
   }
 }
 
@@ -141,18 +220,35 @@ const diagnose = (pod: Pod, surroundings: PodSurroundings): Diagnosis | undefine
   if (!pod.spec?.nodeName) return diagnoseScheduling(pod, surroundings)
 
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
-  const failures = containers.flatMap((container) => diagnoseContainer(container) ?? [])
+  const failures = containers.flatMap((container) => diagnoseContainer(pod, container) ?? [])
   const failure = failures.find(({ finalAfterMs }) => finalAfterMs) ?? failures[0]
   if (failure) return failure
 
-  const sandbox = status.conditions?.find(({ type }) => type === 'PodReadyToStartContainers')
-  if (surroundings.sandboxError && sandbox?.status !== 'True') {
-    const reason = `has no sandbox: ${surroundings.sandboxError}`
-    return { kind: 'sandbox', reason, finalAfterMs: longConfirmationMs }
-  }
-
   const reason = status.phase === 'Running' ? 'is running but not ready' : 'is starting'
-  return { kind: 'starting', reason }
+  return diagnoseSetup(pod, surroundings) ?? { kind: 'starting', reason }
+}
+
+/** A running Job counts as starting, because it may migrate a database or create a Secret. */
+const isStarting = (pod: Pod): boolean => {
+  if (isOlderThan(pod.metadata.creationTimestamp, startupMs)) return false
+  if (getControllerRef(pod)?.kind === 'Job' && isReady(pod)) return true
+
+  return diagnose(pod, {})?.kind === 'starting'
+}
+
+const usesHostNetwork = ({ spec = {} }: Pod): boolean =>
+  'hostNetwork' in spec && spec.hostNetwork === true
+
+/** Whether a failure of this kind may end once `other` has started. */
+const mayDependOn = (pod: Pod, kind: PodFailureKind, other: Pod): boolean => {
+  // A rollout frees the place of an old replica when a new one is ready.
+  if (getApplicationName(pod) === getApplicationName(other)) return kind === 'unschedulable'
+
+  const maySetUpNode = usesHostNetwork(other) && other.spec?.nodeName === pod.spec?.nodeName
+  if (kind === 'sandbox') return maySetUpNode
+  if (kind !== 'crash-loop' && kind !== 'container-config') return false
+
+  return pod.metadata.namespace !== 'kube-system' || maySetUpNode
 }
 
 /** Why a pod is not ready. Undefined if it is ready or has succeeded. */
@@ -161,8 +257,34 @@ export const diagnosePod = (
   surroundings: PodSurroundings = {},
 ): PodFailure | undefined => {
   const diagnosis = diagnose(pod, surroundings)
+  if (!diagnosis) return undefined
+
   const place = pod.spec?.nodeName ? ` on ${pod.spec.nodeName}` : ''
-  return diagnosis && { ...diagnosis, subject: `pod ${podName(pod)}${place}`, pod }
+  const subject = `pod ${podName(pod)}${place}`
+  const { kind, reason } = diagnosis
+  const awaitsOther = surroundings.pods?.some(
+    (other) => mayDependOn(pod, kind, other) && isStarting(other),
+  )
+
+  return awaitsOther ? { kind, reason, subject, pod } : { ...diagnosis, subject, pod }
+}
+
+/** The failure of a workload whose new pods a kubelet keeps rejecting or evicting. */
+export const diagnoseFailedReplicas = (pods: readonly Pod[]): PodFailure | undefined => {
+  const failedPods = pods.filter(
+    ({ metadata, status }) =>
+      status?.phase === 'Failed' && !isOlderThan(metadata.creationTimestamp, startupMs),
+  )
+  const [pod] = failedPods
+  if (!pod || failedPods.length < crashLoopThreshold) return undefined
+
+  return {
+    kind: 'failed',
+    subject: getApplicationName(pod),
+    reason: `keeps losing pods: one on ${pod.spec?.nodeName} ${diagnose(pod, {})?.reason}`,
+    finalAfterMs: confirmationMs,
+    crashes: failedPods.length,
+  }
 }
 
 /**
@@ -175,7 +297,9 @@ export const diagnoseFailedCreate = (
   { pods = [] }: PodSurroundings = {},
 ): PodFailure => {
   const neighbours = pods.filter((pod) => pod.metadata.namespace === metadata.namespace)
-  const mayGetQuota = message.includes('exceeded quota') && neighbours.some(isPodTerminating)
+  // An old replica frees its share of a quota once a new one has started.
+  const isChanging = neighbours.some((pod) => isAboutToGo(pod) || isStarting(pod))
+  const mayGetQuota = message.includes('exceeded quota') && isChanging
   const isRefused = /is forbidden|is invalid|denied (the )?request/.test(message)
 
   return {
@@ -209,7 +333,7 @@ export const trackStuckPods = (clock: Clock = realClock): StuckPodTracker => {
     if (!first || failure.finalAfterMs === undefined) return false
 
     // Crashes from before the wait may have had a cause that is gone.
-    if (failure.kind === 'crash-loop' && failure.crashes === first.crashes) return false
+    if (failure.crashes !== undefined && failure.crashes === first.crashes) return false
 
     return clock.nowMs() - first.sinceMs >= failure.finalAfterMs
   }
@@ -220,9 +344,11 @@ export const trackStuckPods = (clock: Clock = realClock): StuckPodTracker => {
 
     for (const failure of failures) {
       // A crash loop continues while the container runs between two crashes.
-      if (failure.finalAfterMs === undefined && failure.kind !== 'crash-loop') continue
+      if (failure.finalAfterMs === undefined && failure.crashes === undefined) continue
 
       const key = getKey(failure)
+      if (failure.mayBeOutdated && !previous.has(key)) continue
+
       sightings.set(key, previous.get(key) ?? { sinceMs: clock.nowMs(), crashes: failure.crashes })
     }
 

@@ -12,7 +12,7 @@ import { probeName, probeNamespace, probePodSpec } from '../render/probe.js'
  * TransportError.
  */
 export const dryRunCreate = async (
-  client: KubernetesClient,
+  client: Pick<KubernetesClient, 'raw' | 'endpoint'>,
   path: string,
   body: object,
   call: CallOptions,

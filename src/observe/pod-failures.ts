@@ -1,0 +1,202 @@
+// Reads the evidence that drain/stuck-pods.ts needs about the pods of a workload. Changes nothing.
+
+import type { KubernetesObject } from '../client/kubernetes-object.js'
+import type { NodeClient } from '../drain/access.js'
+import type { Node } from '../drain/cordon.js'
+import { findMissingReference, type PodTemplate } from '../drain/pod-references.js'
+import { getControllerRef, isFinished, type Pod } from '../drain/pods.js'
+import type { LabelSelector } from '../drain/selectors.js'
+import {
+  diagnoseFailedCreate,
+  diagnoseFailedReplicas,
+  diagnosePod,
+  type PodFailure,
+  type PodSurroundings,
+} from '../drain/stuck-pods.js'
+import { dryRunCreate } from './restrictions.js'
+
+/** A Deployment, StatefulSet, DaemonSet or Job. */
+interface Workload extends KubernetesObject {
+  spec?: {
+    selector?: LabelSelector
+    template?: PodTemplate
+    volumeClaimTemplates?: KubernetesObject[]
+  }
+  status?: {
+    observedGeneration?: number
+    updateRevision?: string
+    conditions?: { type: string }[]
+  }
+}
+
+interface ObjectEvent {
+  reason?: string
+  message?: string
+  lastTimestamp?: string | null
+}
+
+/** Limits the requests for a workload with many pending pods. */
+const maxEventQueries = 5
+
+/** Lists the events of an object, the latest last. */
+const listEvents = async (
+  client: NodeClient,
+  { metadata }: KubernetesObject,
+): Promise<ObjectEvent[]> => {
+  const path = `/api/v1/namespaces/${metadata.namespace}/events`
+  const fieldSelector = `involvedObject.uid=${metadata.uid}`
+  const { items } = await client.list<ObjectEvent>(path, { fieldSelector })
+
+  return items.toSorted((a, b) => (a.lastTimestamp ?? '').localeCompare(b.lastTimestamp ?? ''))
+}
+
+/** Only events report a failed mount or sandbox. Any later event shows that the pod got further. */
+const readSetupErrors = async (client: NodeClient, pod: Pod): Promise<PodSurroundings> => {
+  const { reason, message } = (await listEvents(client, pod)).at(-1) ?? {}
+  if (reason === 'FailedCreatePodSandBox') return { sandboxError: message }
+  if (reason !== 'FailedMount') return {}
+
+  const { namespace = 'default' } = pod.metadata
+  return { mountError: await findMissingReference(client, namespace, pod as object as PodTemplate) }
+}
+
+const readSurroundings = async (client: NodeClient): Promise<PodSurroundings> => {
+  const [pods, nodes] = await Promise.all([
+    client.list<Pod>('/api/v1/pods'),
+    client.list<Node>('/api/v1/nodes'),
+  ])
+
+  return { pods: pods.items, nodes: nodes.items }
+}
+
+/** Why these pods are not ready. Lists the whole cluster only if a failure may be final. */
+export const readPodFailures = async (
+  client: NodeClient,
+  pods: readonly Pod[],
+): Promise<PodFailure[]> => {
+  const setupErrors = new Map<Pod, PodSurroundings>()
+  const pendingPods = pods.filter(
+    ({ spec, status }) => spec?.nodeName && status?.phase === 'Pending',
+  )
+  for (const pod of pendingPods.slice(0, maxEventQueries)) {
+    setupErrors.set(pod, await readSetupErrors(client, pod))
+  }
+
+  const diagnoseAll = (surroundings: PodSurroundings): PodFailure[] =>
+    pods.flatMap((pod) => diagnosePod(pod, { ...surroundings, ...setupErrors.get(pod) }) ?? [])
+
+  const failures = diagnoseAll({})
+  const mayBeFinal = failures.some(({ finalAfterMs, crashes }) => finalAfterMs ?? crashes)
+  return mayBeFinal ? diagnoseAll(await readSurroundings(client)) : failures
+}
+
+const selectByLabels = ({ spec }: Workload): { labelSelector: string } => {
+  const labels = Object.entries(spec?.selector?.matchLabels ?? {})
+  return { labelSelector: labels.map((pair) => pair.join('=')).join() }
+}
+
+const isControlledBy = (object: KubernetesObject, owner: KubernetesObject): boolean => {
+  const controller = getControllerRef(object)
+  return controller?.name === owner.metadata.name
+}
+
+const findCurrentReplicaSet = async (
+  client: NodeClient,
+  deployment: Workload,
+): Promise<KubernetesObject | undefined> => {
+  const getRevision = ({ metadata }: KubernetesObject): string | undefined =>
+    metadata.annotations?.['deployment.kubernetes.io/revision']
+
+  const path = `/apis/apps/v1/namespaces/${deployment.metadata.namespace}/replicasets`
+  const { items } = await client.list(path, selectByLabels(deployment))
+  return items.find(
+    (item) => isControlledBy(item, deployment) && getRevision(item) === getRevision(deployment),
+  )
+}
+
+/** Whether a pod of a DaemonSet or StatefulSet is of its current template. True for other kinds. */
+export const hasCurrentTemplate = (workload: KubernetesObject, pod: Pod): boolean => {
+  const { kind, metadata, status } = workload as Workload
+  const { labels = {} } = pod.metadata
+  if (kind === 'StatefulSet') return labels['controller-revision-hash'] === status?.updateRevision
+  if (kind !== 'DaemonSet') return true
+
+  const generation = metadata.annotations?.['deprecated.daemonset.template.generation']
+  return labels['pod-template-generation'] === generation
+}
+
+/** Leaves out the pods of previous templates, because the rollout may be what repairs them. */
+const listCurrentPods = async (client: NodeClient, workload: Workload): Promise<Pod[]> => {
+  const { kind, metadata, status } = workload
+  if (kind !== 'Job' && status?.observedGeneration !== metadata.generation) return []
+
+  const owner = kind === 'Deployment' ? await findCurrentReplicaSet(client, workload) : workload
+  if (!owner) return []
+
+  const path = `/api/v1/namespaces/${metadata.namespace}/pods`
+  const { items } = await client.list<Pod>(path, selectByLabels(workload))
+  return items.filter((pod) => isControlledBy(pod, owner) && hasCurrentTemplate(workload, pod))
+}
+
+/** Only a Deployment reports it in a condition. */
+const hasFailedToCreate = async (client: NodeClient, workload: Workload): Promise<boolean> => {
+  if (workload.kind === 'Deployment') {
+    return workload.status?.conditions?.some(({ type }) => type === 'ReplicaFailure') === true
+  }
+
+  return (await listEvents(client, workload)).at(-1)?.reason === 'FailedCreate'
+}
+
+/** The controller's report may predate a fix, so a dry run confirms it. */
+const findCreationFailure = async (
+  client: NodeClient,
+  workload: Workload,
+): Promise<PodFailure | undefined> => {
+  const { template, volumeClaimTemplates = [] } = workload.spec ?? {}
+  if (!template || !(await hasFailedToCreate(client, workload))) return undefined
+
+  const claims = volumeClaimTemplates.map(({ metadata: { name } }) => ({
+    name,
+    persistentVolumeClaim: { claimName: name },
+  }))
+  const pod = {
+    metadata: { ...template.metadata, generateName: `${workload.metadata.name}-` },
+    spec: { ...template.spec, volumes: [...(template.spec.volumes ?? []), ...claims] },
+  }
+
+  const path = `/api/v1/namespaces/${workload.metadata.namespace}/pods`
+  const rejection = await dryRunCreate(client, path, pod, { deadlineMs: 15_000 })
+  if (!rejection) return undefined
+
+  const { items: pods } = await client.list<Pod>(path)
+  return diagnoseFailedCreate(workload, rejection.text, { pods })
+}
+
+/** Why the pods of a live workload are not ready. Empty for an object of another kind. */
+export const readWorkloadFailures = async (
+  client: NodeClient,
+  object: KubernetesObject,
+): Promise<PodFailure[]> => {
+  const workload = object as Workload
+  if (!/^(apps|batch)\//.test(workload.apiVersion) || !workload.spec?.template) return []
+
+  const pods = await listCurrentPods(client, workload)
+  const failures = await readPodFailures(
+    client,
+    pods.filter((pod) => !isFinished(pod)),
+  )
+  const creationFailure = await findCreationFailure(client, workload)
+  if (creationFailure) failures.push(creationFailure)
+
+  // A Job has its own limit for failed attempts.
+  if (workload.kind === 'Job') return failures.filter(({ kind }) => kind !== 'crash-loop')
+
+  const replicaFailure = diagnoseFailedReplicas(pods)
+  return replicaFailure ? [...failures, replicaFailure] : failures
+}
+
+/** Like `readWorkloadFailures`, for the workload at an API path. Empty if there is none. */
+export const readFailuresAt = async (client: NodeClient, path: string): Promise<PodFailure[]> => {
+  const workload = await client.find<KubernetesObject>(path)
+  return workload ? readWorkloadFailures(client, workload) : []
+}
