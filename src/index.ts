@@ -21,6 +21,7 @@ import * as operations from './operate/index.js'
 import type { ApplyOptions, ChangeOptions } from './operate/options.js'
 import { findRecordedHost } from './operate/state/recorded-hosts.js'
 import { startRun } from './run/journal.js'
+import { reportWaits } from './run/report-waits.js'
 
 export type { Diagnosis } from './doctor/diagnose.js'
 export type { Finding } from './doctor/finding.js'
@@ -53,6 +54,13 @@ const toRunOptions = ({ emit, signal = new AbortController().signal }: Options):
   ...startRun(emit),
   signal,
 })
+
+/** Calls an operation, and emits what it waits for. */
+const call = <Request extends Pick<ChangeOptions, 'emit'>, Result>(
+  operation: (file: string, request: Request) => Promise<Result>,
+  file: string,
+  request: NoInfer<Request>,
+): Promise<Result> => reportWaits(request.emit, () => operation(file, request))
 
 /** Options of the functions that change a cluster. */
 export interface ChangingOptions extends Options, Partial<Pick<ApplyOptions, 'source' | 'probes'>> {
@@ -95,18 +103,18 @@ export const load = async (file: string): Promise<{ cluster: Cluster; warnings: 
 
 /** Returns the pending steps without running them. Changes nothing. */
 export const plan = async (file: string, options: Options = {}): Promise<Plan> =>
-  (await operations.plan(file, toRunOptions(options))).plan
+  (await call(operations.plan, file, toRunOptions(options))).plan
 
 /**
  * Runs the pending steps: `up` on machines on this computer, `apply` on existing hosts. Both return
  * when every check passes. Throws an AggregateError with the ProblemErrors of all failed steps.
  */
 export const up = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
-  operations.up(file, toApplyOptions(options))
+  call(operations.up, file, toApplyOptions(options))
 
 /** Like `up`, on existing hosts. */
 export const apply = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
-  operations.apply(file, toApplyOptions(options))
+  call(operations.apply, file, toApplyOptions(options))
 
 /**
  * Evaluates every applicable check about a running cluster once: verdict True, False or Unknown,
@@ -128,7 +136,8 @@ export const doctor = (
 export const down = (
   fileOrName: string,
   options: Options = {},
-): Promise<{ removed: string[]; ms: number }> => operations.down(fileOrName, toRunOptions(options))
+): Promise<{ removed: string[]; ms: number }> =>
+  call(operations.down, fileOrName, toRunOptions(options))
 
 /**
  * Puts images on all nodes: archives, or names in a local Docker, in podman or in a registry.
@@ -176,7 +185,11 @@ export const drill = (
       Pick<DrillRequest, 'select' | 'probes' | 'confirm' | 'out' | 'seed' | 'compare' | 'force'>
     > = {},
 ): Promise<Drilled> =>
-  operations.drill(file, { select: { profile: 'full' }, ...options, ...toRunOptions(options) })
+  call(operations.drill, file, {
+    select: { profile: 'full' },
+    ...options,
+    ...toRunOptions(options),
+  })
 
 /**
  * Saves the cluster in one encrypted file in `to`: a directory, USER@HOST:DIR or
@@ -187,7 +200,7 @@ export const backup = (
   to: string,
   options: Options & Omit<BackupKeys, 'identityFile'> = {},
 ): Promise<BackupMade> =>
-  operations.createBackup(file, { ...options, ...toRunOptions(options), to })
+  call(operations.createBackup, file, { ...options, ...toRunOptions(options), to })
 
 export interface RestoreOptions
   extends ChangingOptions,
@@ -210,7 +223,7 @@ export const restore = async (
   const request = { ...options, ...toApplyOptions(options) }
   const openedBackup = await operations.openBackup(from, file, request)
   try {
-    return await operations.restore(openedBackup, confirm, request)
+    return await reportWaits(request.emit, () => operations.restore(openedBackup, confirm, request))
   } finally {
     await openedBackup.discard()
   }
@@ -223,4 +236,5 @@ export const restore = async (
 export const upgrade = (
   file: string,
   options: ChangingOptions & Pick<UpgradeRequest, 'to' | 'back'> = {},
-): Promise<UpgradeResult> => operations.upgrade(file, { ...options, ...toApplyOptions(options) })
+): Promise<UpgradeResult> =>
+  call(operations.upgrade, file, { ...options, ...toApplyOptions(options) })

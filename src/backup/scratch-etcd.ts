@@ -104,7 +104,13 @@ const runScratchEtcd = async <T>(
 
     try {
       await until(
-        { everyMs: 100, withinMs: deadlineMs, signal, isTransient: () => !hasExited },
+        {
+          waitsFor: 'a temporary etcd to load the backup',
+          everyMs: 100,
+          withinMs: deadlineMs,
+          signal,
+          isTransient: () => !hasExited,
+        },
         async () =>
           hasExited
             ? throwUnreadable(`etcd exits with its data: ${lastLine(output).slice(0, 300)}`)

@@ -96,7 +96,7 @@ export const openCache = (root: string = cacheRoot()): Cache => {
     find,
     waitFor: async (labels, signal) => {
       await until(
-        { everyMs: 100, withinMs: Infinity, signal },
+        { waitsFor: null, everyMs: 100, withinMs: Infinity, signal },
         async () => labels.every(find) || undefined,
         () => undefined,
       )
@@ -168,7 +168,11 @@ const withLock = async <T>(
     return lock
   }
 
-  const lock = await until({ everyMs: 200, withinMs: Infinity, signal }, tryLock, () => undefined)
+  const lock = await until(
+    { waitsFor: `another process to finish ${label}`, everyMs: 200, withinMs: Infinity, signal },
+    tryLock,
+    () => undefined,
+  )
   return await work().finally(() => lock?.release())
 }
 

@@ -73,9 +73,13 @@ export const createEmptySnapshot = async (
     }
 
     // A temporary server on its own address. If it does not start within this time, it never will.
-    await until({ everyMs: 100, withinMs: 60_000, signal }, save, () => {
-      throw problemError('command-failed', { command: 'etcdctl snapshot save', ...lastResult })
-    })
+    await until(
+      { waitsFor: 'a temporary etcd to start', everyMs: 100, withinMs: 60_000, signal },
+      save,
+      () => {
+        throw problemError('command-failed', { command: 'etcdctl snapshot save', ...lastResult })
+      },
+    )
   } finally {
     child.kill('SIGTERM')
     await exited

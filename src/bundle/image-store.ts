@@ -63,7 +63,7 @@ export const withImageStore = async (
 
   try {
     await until(
-      { everyMs: 50, withinMs: 60_000, signal },
+      { waitsFor: 'a temporary containerd to start', everyMs: 50, withinMs: 60_000, signal },
       async () => existsSync(socket) || undefined,
       () => false,
     )

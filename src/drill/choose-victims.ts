@@ -29,5 +29,13 @@ export const chooseVictims = async (
     return isDone ? machines : undefined
   }
 
-  return until({ everyMs: 200, withinMs: roleTimeoutMs }, poll, () => [])
+  return until(
+    {
+      waitsFor: `a machine to have the role ${spec.victim}`,
+      everyMs: 200,
+      withinMs: roleTimeoutMs,
+    },
+    poll,
+    () => [],
+  )
 }

@@ -105,7 +105,12 @@ export const readFinalStates = async (
 
     try {
       return await until(
-        { everyMs, withinMs: untilMs - monotonicMs(), signal },
+        {
+          waitsFor: `the stored data to reach revision ${minRevision}`,
+          everyMs,
+          withinMs: untilMs - monotonicMs(),
+          signal,
+        },
         poll,
         () => lastState,
       )

@@ -2,6 +2,7 @@ import { monotonicMs, pause } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
+import { whileWaiting } from '../base/waiting.js'
 import type { CheckResult } from '../model/check.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { createFaultRecord } from './create-record.js'
@@ -203,8 +204,11 @@ export class FaultRun {
     options.onPhase('hold')
 
     const untilMs = effectiveMs + spec.holdMs
-    await this.#waitForDetection(untilMs)
-    await pause(untilMs - monotonicMs(), options.signal)
+    const waitsFor = `the planned end of the fault ${spec.id}`
+    await whileWaiting({ waitsFor, withinMs: spec.holdMs }, async () => {
+      await this.#waitForDetection(untilMs)
+      await pause(untilMs - monotonicMs(), options.signal)
+    })
 
     const { probe } = record.planned.predicted
     await waitForOutageEnd(

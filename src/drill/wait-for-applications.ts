@@ -1,8 +1,9 @@
-import { monotonicMs, pause } from '../base/clock.js'
+import { monotonicMs } from '../base/clock.js'
 import { controllersTakeoverMs, nodeNotReadyMs } from '../config/outage/components.js'
 import type { MachineSpec, Role } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import type { Measurement } from './probes/measurement.js'
+import { waitWhile } from './wait-while.js'
 
 /**
  * Time from a node becoming NotReady until the Service rules of all other nodes exclude it: pod
@@ -11,7 +12,6 @@ import type { Measurement } from './probes/measurement.js'
 const endpointPropagationMs = 5000
 /** Covers about fifteen requests, which rarely all succeed while one replica of three is lost. */
 const recentWindowMs = 3500
-const pollIntervalMs = 500
 
 /**
  * The longest application outage that a fault may cause. It is at least the API outage, because the
@@ -60,16 +60,6 @@ const listOutages = (
   return outages
 }
 
-const waitWhile = async (
-  condition: () => boolean,
-  untilMs: number,
-  signal: AbortSignal,
-): Promise<void> => {
-  while (!signal.aborted && monotonicMs() < untilMs && condition()) {
-    await pause(pollIntervalMs, signal)
-  }
-}
-
 /**
  * Keeps a fault active while only some requests of an application fail, because Kubernetes takes
  * longer to exclude a lost replica than most faults last. An application that fails completely has
@@ -82,6 +72,7 @@ export const waitForFailover = (
   signal: AbortSignal,
 ): Promise<void> =>
   waitWhile(
+    'Services to exclude the lost replicas',
     () => listOutages(measurement, victims).some(({ isPartial }) => isPartial),
     limitEndMs + recentWindowMs,
     signal,
@@ -92,4 +83,10 @@ export const waitForApplicationRecovery = (
   measurement: Measurement,
   untilMs: number,
   signal: AbortSignal,
-): Promise<void> => waitWhile(() => listOutages(measurement, []).length > 0, untilMs, signal)
+): Promise<void> =>
+  waitWhile(
+    'the probed applications to respond again',
+    () => listOutages(measurement, []).length > 0,
+    untilMs,
+    signal,
+  )

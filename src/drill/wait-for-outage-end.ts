@@ -1,10 +1,10 @@
-import { monotonicMs, pause } from '../base/clock.js'
+import { monotonicMs } from '../base/clock.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Prediction } from './report/drill-report.js'
+import { waitWhile } from './wait-while.js'
 
 /** How far back to look for failures. It exceeds the two seconds that a request may hang. */
 const recentWindowMs = 4000
-const pollIntervalMs = 250
 const holdLimitMs = 120_000
 
 /**
@@ -30,7 +30,5 @@ export const waitForOutageEnd = async (
       .filter((series) => !victims.includes(series.server ?? ''))
       .some((series) => series.samples.some(({ ok }) => !ok))
 
-  while (!signal.aborted && monotonicMs() < untilMs && hasRecentFailure()) {
-    await pause(pollIntervalMs, signal)
-  }
+  await waitWhile(`the requests of "${probe}" to succeed again`, hasRecentFailure, untilMs, signal)
 }

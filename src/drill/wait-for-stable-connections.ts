@@ -1,4 +1,5 @@
 import { monotonicMs, pause } from '../base/clock.js'
+import { whileWaiting } from '../base/waiting.js'
 import { findOutageWindows } from './probes/measure.js'
 import type { Measurement } from './probes/measurement.js'
 
@@ -17,17 +18,25 @@ export const waitForStableConnections = async (
   const startMs = monotonicMs()
   const deadlineMs = Math.min(untilMs, startMs + maxWaitMs)
 
-  while (!signal.aborted && monotonicMs() < deadlineMs) {
-    const nowMs = monotonicMs()
-    const latestOutages = measurement
-      .series(injectedMs, nowMs)
-      .filter((series) => series.probe === 'new connection')
-      .flatMap((series) => findOutageWindows(series.samples).slice(-1))
+  const measure = async (): Promise<void> => {
+    while (!signal.aborted && monotonicMs() < deadlineMs) {
+      const nowMs = monotonicMs()
+      const latestOutages = measurement
+        .series(injectedMs, nowMs)
+        .filter((series) => series.probe === 'new connection')
+        .flatMap((series) => findOutageWindows(series.samples).slice(-1))
 
-    const stableSinceMs = Math.max(startMs, ...latestOutages.map((outage) => outage.toMs ?? nowMs))
-    const stableForMs = nowMs - stableSinceMs
-    if (stableForMs >= forMs) return
+      const stableSinceMs = Math.max(
+        startMs,
+        ...latestOutages.map((outage) => outage.toMs ?? nowMs),
+      )
+      const stableForMs = nowMs - stableSinceMs
+      if (stableForMs >= forMs) return
 
-    await pause(Math.max(minPauseMs, forMs - stableForMs), signal)
+      await pause(Math.max(minPauseMs, forMs - stableForMs), signal)
+    }
   }
+
+  const waitsFor = `new connections to succeed for ${Math.round(forMs / 1000)} s in a row`
+  await whileWaiting({ waitsFor, withinMs: deadlineMs - startMs }, measure)
 }

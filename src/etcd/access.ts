@@ -59,7 +59,14 @@ export const retryEtcdOperation = <T>(
   timeoutMs = 300_000,
 ): Promise<T> =>
   until(
-    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal, isTransient: () => true, clock },
+    {
+      waitsFor: `etcd (${machine}: ${action})`,
+      everyMs: retryIntervalMs,
+      withinMs: timeoutMs,
+      signal,
+      isTransient: () => true,
+      clock,
+    },
     attempt,
     (lastError) => {
       const reason = lastError === undefined ? 'it took too long' : describeError(lastError)

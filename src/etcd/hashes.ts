@@ -66,5 +66,15 @@ export const compareStores = (
     return isComplete && areComparable(hashes) ? hashes : undefined
   }
 
-  return until({ everyMs: 300, withinMs, signal, isTransient: () => true }, attempt, () => [])
+  return until(
+    {
+      waitsFor: 'comparable hashes from all etcd members',
+      everyMs: 300,
+      withinMs,
+      signal,
+      isTransient: () => true,
+    },
+    attempt,
+    () => [],
+  )
 }

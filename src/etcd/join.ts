@@ -69,7 +69,17 @@ export const isMemberServing = (
     return !isCorrupt(status)
   }
 
-  return until({ everyMs: 1000, withinMs, signal, clock }, poll, () => false)
+  return until(
+    {
+      waitsFor: `the etcd member ${machine} to have a leader`,
+      everyMs: 1000,
+      withinMs,
+      signal,
+      clock,
+    },
+    poll,
+    () => false,
+  )
 }
 
 /** Returns a problem if the disk cannot hold the previous member's data beside a new copy. */

@@ -78,7 +78,13 @@ export const transferEtcdLeadership = async (
   }
 
   await until(
-    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
+    {
+      waitsFor: `the etcd member ${member.name} to hand over the leadership`,
+      everyMs: retryIntervalMs,
+      withinMs: timeoutMs,
+      signal: access.signal,
+      clock: access.clock,
+    },
     tryTransfer,
     () => {
       throw problemError(

@@ -96,7 +96,7 @@ export const createImageServer = ({
       return isSettled ? complete.then(() => true) : undefined
     }
 
-    return until({ everyMs: 200, withinMs, signal }, attempt, () => false)
+    return until({ waitsFor: null, everyMs: 200, withinMs, signal }, attempt, () => false)
   }
 
   const sendBlob = async (

@@ -36,7 +36,9 @@ export const waitForSsh = async (
     return (await isRunning(paths, machine)) ? undefined : false
   }
 
-  if (await until({ everyMs: 30, withinMs: bootDeadlineMs, signal }, pollSshd, () => false)) return
+  const waitsFor = `${machine} to boot and start sshd`
+  const retryOptions = { waitsFor, everyMs: 30, withinMs: bootDeadlineMs, signal }
+  if (await until(retryOptions, pollSshd, () => false)) return
 
   const seconds = Math.round(elapsedMs() / 1000)
   throw problemError(

@@ -192,7 +192,8 @@ const killProcesses = async (paths: LabPaths, machine: string): Promise<void> =>
     return pids.size === 0 || undefined
   }
 
-  await until({ everyMs: 20, withinMs: killDeadlineMs }, killRemaining, () => {
+  const waitsFor = `the processes of ${machine} to exit`
+  await until({ waitsFor, everyMs: 20, withinMs: killDeadlineMs }, killRemaining, () => {
     throw problemError(
       'machine-not-stopping',
       { pids: [...pids].slice(0, 5).join(' '), seconds: killDeadlineMs / 1000 },

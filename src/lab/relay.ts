@@ -115,7 +115,13 @@ export const dialThroughRelay = async (
   // A new relay needs a moment before it accepts connections, so this is retried. Its errors about
   // the target are final.
   return await until(
-    { everyMs: 30, withinMs: timeoutMs, signal, isTransient: isRelayStarting },
+    {
+      waitsFor: `a connection to ${host}:${port} in the lab`,
+      everyMs: 30,
+      withinMs: timeoutMs,
+      signal,
+      isTransient: isRelayStarting,
+    },
     dial,
     (lastError) => {
       throw lastError

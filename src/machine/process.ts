@@ -5,6 +5,7 @@ import { constants } from 'node:os'
 import { basename } from 'node:path'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { type ProblemError, problemError } from '../model/problem.js'
+import { waitForCommand } from './command-wait.js'
 import type { CommandResult, RunOptions } from './machine.js'
 import { LineSplitter, OutputBuffer } from './output.js'
 import { traceChild } from './trace-child.js'
@@ -41,6 +42,16 @@ export interface ProcessOptions extends RunOptions {
 export const runProcess = (
   argv: readonly [string, ...string[]],
   options: ProcessOptions = {},
+): Promise<CommandResult> =>
+  waitForCommand(
+    () => `"${basename(argv[0])}" on this computer`,
+    options,
+    () => runUntilExit(argv, options),
+  )
+
+const runUntilExit = (
+  argv: readonly [string, ...string[]],
+  options: ProcessOptions,
 ): Promise<CommandResult> => {
   const { timeoutMs = 60_000, signal, cwd, env } = options
   const command = formatShellCommand(argv).slice(0, 300)

@@ -21,7 +21,13 @@ export const respondsEventually = (
   clock?: Clock,
 ): Promise<boolean> =>
   until(
-    { everyMs: 1000, withinMs, clock, isTransient: isUnreachableError },
+    {
+      waitsFor: `${machine.name} to respond over SSH`,
+      everyMs: 1000,
+      withinMs,
+      clock,
+      isTransient: isUnreachableError,
+    },
     async () => {
       await machine.exec(['true'], { timeoutMs: 5000 })
       return true

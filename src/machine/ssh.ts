@@ -13,6 +13,7 @@ import { discardError, fallBackTo, traceCommand } from '../base/trace.js'
 import type { FileSpec } from '../model/managed-file.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
+import { waitForCommand } from './command-wait.js'
 import { ensureControlDir, stopControlMaster } from './control-dir.js'
 import { describeScript, nameScriptForTrace } from './guest-script.js'
 import { renderScriptPrelude } from './login-environment.js'
@@ -100,15 +101,17 @@ export class SshMachine implements Machine {
       options.stdin,
     )
 
-    return await traceCommand(
-      () => `ssh ${this.name} ${nameScriptForTrace(script)}`,
+    return await this.#track(
+      () => nameScriptForTrace(script),
+      options,
       () => this.#run(words, describeScript(script), { ...options, stdin }),
     )
   }
 
   exec(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
-    return traceCommand(
-      () => `ssh ${this.name} ${argv[0]}`,
+    return this.#track(
+      () => argv[0] ?? '',
+      options,
       () => this.#run(argv, formatShellCommand(argv), options),
     )
   }
@@ -229,10 +232,23 @@ export class SshMachine implements Machine {
   /** `description` appears in the trace, so it must contain only an action and paths. */
   #runScript(script: string, description: string, options: RunOptions): Promise<CommandResult> {
     const { words, stdin } = passScriptOnStdin(script, options.stdin)
-    return traceCommand(
-      () => `ssh ${this.name} ${description}`,
+    return this.#track(
+      () => description,
+      options,
       () => this.#run(words, description, { ...options, stdin }),
     )
+  }
+
+  /** Shows a command in the trace, and to the user if it lasts. */
+  #track(
+    describe: () => string,
+    options: RunOptions,
+    run: () => Promise<CommandResult>,
+  ): Promise<CommandResult> {
+    const runTraced = (): Promise<CommandResult> =>
+      traceCommand(() => `ssh ${this.name} ${describe()}`, run)
+
+    return waitForCommand(() => `"${describe()}" on ${this.name}`, options, runTraced)
   }
 
   #run(argv: readonly string[], description: string, options: RunOptions): Promise<CommandResult> {

@@ -70,6 +70,16 @@ export type EventBody =
       problem: Problem
       detail?: string
     }
+  /** A step, or else the command itself, has been waiting for `ms`. `withinMs` null = no limit. */
+  | {
+      type: 'wait.progress'
+      step?: string
+      machine?: string
+      waitsFor: string
+      ms: number
+      withinMs: number | null
+    }
+  | { type: 'wait.done'; step?: string; machine?: string }
   | { type: 'note'; level: 'info' | 'warning'; text: string; machine?: string }
   /** A valid configuration or state that the user should know about. */
   | { type: 'warned'; problem: Problem }

@@ -159,8 +159,10 @@ export class ApiServerPool {
     const findReadyServer = (): Promise<KubernetesClient | undefined> =>
       this.request(requireReady, signal, 0).catch(fallBackTo(undefined))
 
-    return until({ everyMs: 200, withinMs, signal }, findReadyServer, () => undefined).catch(
-      fallBackTo(undefined),
-    )
+    return until(
+      { waitsFor: 'an API server to be ready', everyMs: 200, withinMs, signal },
+      findReadyServer,
+      () => undefined,
+    ).catch(fallBackTo(undefined))
   }
 }

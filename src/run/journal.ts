@@ -38,6 +38,9 @@ const generateRunId = (now: Date): string => {
 const withCompatibilityFields = (body: EventBody): EventBody =>
   body.type === 'run.started' ? { ...body, steps: body.steps ?? 0 } : body
 
+const isProgress = ({ type }: Event): boolean =>
+  type === 'step.progress' || type.startsWith('wait.')
+
 const maxReplayedEvents = 1000
 
 export const startRun = (
@@ -62,7 +65,7 @@ export const startRun = (
         ...withCompatibilityFields(body),
       }
 
-      if (replayBuffer.length < maxReplayedEvents && event.type !== 'step.progress') {
+      if (replayBuffer.length < maxReplayedEvents && !isProgress(event)) {
         replayBuffer.push(event)
       }
       for (const subscriber of listeners) subscriber(event)
@@ -118,7 +121,7 @@ export const openJournal = async (
   }
 
   const stopListening = run.listen((event) => {
-    if (event.type === 'step.progress') return
+    if (isProgress(event)) return
     const line = `${JSON.stringify(event)}\n`
     pendingWrites = pendingWrites.then(() => file.appendFile(line)).catch(warn)
   })

@@ -7,6 +7,7 @@ import type { Lane, PlannedStep } from '../model/plan.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import type { Step, StepStatus } from '../steps/step.js'
 import { toLocalDiskProblem } from './local-disk.js'
+import { reportWaits } from './report-waits.js'
 
 export interface StepResult {
   step: string
@@ -89,6 +90,9 @@ const runStep = async (
   const location = step.machine === undefined ? {} : { machine: step.machine }
   const eventFields = { step: step.id, title: step.title, ...location }
 
+  const withWaitReports = <T>(work: () => Promise<T>): Promise<T> =>
+    reportWaits(emit, work, { step: step.id, ...location })
+
   const record = (outcome: StepResult['outcome'], fields: Partial<StepResult> = {}): StepResult => {
     const result = { step: step.id, outcome, ms: nowMs() - startedMs, ...fields }
     results.set(step.id, result)
@@ -111,13 +115,13 @@ const runStep = async (
   }
 
   try {
-    const status = await step.observe()
+    const status = await withWaitReports(() => step.observe())
     if (status.state === 'blocked') return fail('blocked', status.problem)
     if (status.state === 'done') return succeed('done')
 
     options.signal?.throwIfAborted()
     emit({ type: 'step.started', ...eventFields, reason: status.reason })
-    await step.run()
+    await withWaitReports(() => step.run())
 
     succeed(step.awaits ? 'done' : 'changed', { reason: status.reason })
   } catch (error) {

@@ -112,7 +112,13 @@ const waitForCa = async (
   const namespaces = new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
   for (const namespace of namespaces) {
     await until(
-      { everyMs: 500, withinMs: 120_000, signal, isTransient },
+      {
+        waitsFor: `the namespace ${namespace} to receive the new CA certificate`,
+        everyMs: 500,
+        withinMs: 120_000,
+        signal,
+        isTransient,
+      },
       () => isPublished(namespace),
       () => {
         throw problemError('unexpected-step-error', {

@@ -70,7 +70,13 @@ export const waitForExternalBalancer: StepWork = {
       return failure === undefined ? true : undefined
     }
 
-    await until({ everyMs: 500, withinMs: timeoutMs, signal: ctx.signal }, reachesApiServer, () => {
+    const retryOptions = {
+      waitsFor: () => `your load balancer at ${address}:${port} (${failure ?? 'no response'})`,
+      everyMs: 500,
+      withinMs: timeoutMs,
+      signal: ctx.signal,
+    }
+    await until(retryOptions, reachesApiServer, () => {
       throw problemError('external-balancer-unreachable', {
         endpoint: `${address}:${port}`,
         reason: failure ?? '',

@@ -2,7 +2,11 @@ import { setMaxListeners } from 'node:events'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isTransient } from '../client/kubernetes-error.js'
-import { isServiceAccountToken, type KubernetesObject } from '../client/kubernetes-object.js'
+import {
+  formatObjectName,
+  isServiceAccountToken,
+  type KubernetesObject,
+} from '../client/kubernetes-object.js'
 
 /**
  * A new API server is slow while it fills its caches, and etcd may have an election. A late
@@ -32,6 +36,7 @@ export const applyWithRetry = async (
   }
 
   const retryOptions = {
+    waitsFor: `the API server to accept ${formatObjectName(object)}`,
     everyMs: retryIntervalMs,
     withinMs: timeoutMs,
     signal,

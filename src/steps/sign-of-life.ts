@@ -28,7 +28,8 @@ export const isRenewingLease = async (ctx: StepContext, node: string): Promise<b
 
   // The kubelet may still use a previously configured lease duration.
   const withinMs = Math.max(ctx.timing.node.leaseDurationMs, 1000 * leaseDurationSeconds) / 2
-  const retryOptions = { everyMs: 500, withinMs, signal: ctx.signal }
+  const waitsFor = `the kubelet of ${node} to renew its lease, if it still runs`
+  const retryOptions = { waitsFor, everyMs: 500, withinMs, signal: ctx.signal }
   const isRenewed = async (): Promise<true | undefined> => {
     const lease = await readLease()
     return lease?.renewTime === firstRenewTime ? undefined : true

@@ -76,6 +76,20 @@ export const eventTable: EventTable = {
       detail: 'output or cause, several lines',
     },
   },
+  'wait.progress': {
+    when: 'A wait has lasted 8 s. Repeated when it changes, and every 30 s. Not in the journal.',
+    fields: {
+      step: 'id of the step; absent = the command itself',
+      machine,
+      waitsFor: 'what it waits for',
+      ms: 'milliseconds since its start',
+      withinMs: 'time limit from its start, which progress can extend; null = none',
+    },
+  },
+  'wait.done': {
+    when: 'That wait is over. Not in the journal.',
+    fields: { step: 'as in `wait.progress`', machine },
+  },
   note: {
     when: 'A message.',
     fields: { level: '`info` or `warning`', text: 'the message', machine },

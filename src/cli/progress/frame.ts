@@ -4,6 +4,7 @@
 import { formatElapsed } from '../duration.js'
 import type { Glyphs } from '../glyphs.js'
 import { displayWidth, type Palette, padTo, truncateTo } from '../style.js'
+import { describeWaitSubject, describeWaitTime } from './describe-wait.js'
 import {
   estimateRemainingMs,
   getProgressUnit,
@@ -26,7 +27,7 @@ const renderBar = (fraction: number, width: number, glyphs: Glyphs, palette: Pal
 }
 
 /** "812 of 3,021 packages  27 %  about 4 min left". A total of 0 is unknown. */
-export const describeAmount = (amount: StepAmount): string => {
+export const describeAmount = (amount: StepAmount, nowMs?: number): string => {
   const isBytes = amount.unit === 'bytes'
   const unit = isBytes ? 'MB' : amount.unit
   const divisor = isBytes ? 1e6 : 1
@@ -37,7 +38,7 @@ export const describeAmount = (amount: StepAmount): string => {
 
   if (amount.total > 0) parts.push(`${Math.floor((100 * amount.done) / amount.total)} %`)
 
-  const msLeft = estimateRemainingMs(amount)
+  const msLeft = estimateRemainingMs(amount, nowMs)
   if (msLeft !== undefined && amount.done < amount.total) {
     parts.push(`${formatEstimate(msLeft)} left`)
   }
@@ -68,7 +69,7 @@ const renderStep = (
   { glyphs, palette }: ProgressStyle,
 ): string => {
   const others = hiddenStepCount > 0 ? palette.dim(` +${hiddenStepCount}`) : ''
-  const amount = step.amount ? `  ${palette.dim(describeAmount(step.amount))}` : ''
+  const amount = step.amount ? `  ${palette.dim(describeAmount(step.amount, state.nowMs))}` : ''
   const note = step.amount?.note ? `  ${palette.dim(step.amount.note)}` : ''
   const time = palette.dim(formatTimer(state.nowMs - step.startedMs))
 
@@ -154,6 +155,18 @@ const renderHeader = (
   return [headline, `  ${renderBar(state.done / total, barWidth, glyphs, palette)}  ${text}`]
 }
 
+/** Renders the oldest waits. A long subject continues on a second line, for the cause is last. */
+const renderWaits = (state: RunState, columns: number, { palette }: ProgressStyle): string[] =>
+  [...state.waits.values()].flatMap((wait) => {
+    const subject = `  ${describeWaitSubject(wait, wait.machine)}`
+    const time = describeWaitTime({ ...wait, ms: state.nowMs - wait.startedMs })
+    const width = columns - time.length - 2
+    if (subject.length <= width) return [justify(subject, palette.dim(time), columns)]
+
+    const end = subject.lastIndexOf(' ', width)
+    return [justify(subject.slice(0, end), palette.dim(time), columns), `   ${subject.slice(end)}`]
+  })
+
 const describeHiddenLanes = (
   lanes: readonly Lane[],
   stepsByMachine: ReadonlyMap<string, unknown>,
@@ -187,10 +200,11 @@ export const drawFrame = (
   const lanes = [...state.lanes.values()].filter((lane) => lane.machine !== '')
 
   const lines = renderHeader(state, columns, tick, style)
+  const waitLines = renderWaits(state, columns, style).slice(0, Math.floor(size.rows / 4))
 
   // Leave one row for the cursor and one blank row below the header. Local steps leave room for up
   // to four lanes.
-  const freeRows = size.rows - 1 - lines.length - 1
+  const freeRows = size.rows - 1 - lines.length - 1 - waitLines.length
   const rowsForLocalSteps = Math.min(maxLocalSteps, freeRows - Math.min(lanes.length, 4))
   const visibleSteps = localSteps.slice(0, Math.max(1, rowsForLocalSteps))
   const visibleLanes = selectLanes(
@@ -232,6 +246,7 @@ export const drawFrame = (
     )
   }
 
+  lines.push(...waitLines)
   return lines.slice(0, Math.max(1, size.rows - 1)).map((line) => truncateTo(line, columns))
 }
 

@@ -1,6 +1,7 @@
 import type { Event } from '../../model/event.js'
 import type { Sink } from '../context.js'
 import { formatElapsed } from '../duration.js'
+import { describeWait } from './describe-wait.js'
 import { renderFaultStarted } from './drill-events.js'
 import { describeAmount, type ProgressStyle } from './frame.js'
 import type { Progress } from './live.js'
@@ -73,6 +74,8 @@ export const startPlainProgress = (
         )
       } else if (event.type === 'drill.fault.started') {
         print(renderFaultStarted(event))
+      } else if (event.type === 'wait.progress') {
+        print(describeWait(event, event.machine))
       } else if (event.type === 'step.done' && event.changed) {
         const prefix = event.machine ? `${event.machine}: ` : ''
         print(`${prefix}${event.title} ${style.palette.dim(`(${formatElapsed(event.ms)})`)}`)

@@ -1,5 +1,6 @@
 // Accumulates the events of a running command into the state that the progress views display.
 
+import type { WaitReport } from '../../base/waiting.js'
 import { getFaultPhaseLabel } from '../../drill/report/phase-labels.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Event } from '../../model/event.js'
@@ -22,6 +23,11 @@ export interface RunningStep {
   machine: string
   startedMs: number
   amount?: StepAmount
+}
+
+export interface RunningWait extends WaitReport {
+  machine?: string
+  startedMs: number
 }
 
 /** One machine's row in the live view. */
@@ -61,6 +67,8 @@ export interface RunState {
   /** By step id and machine, joined with a newline. */
   running: Map<string, RunningStep>
   checks: Map<string, CheckResult>
+  /** By step id; '' = the command itself. */
+  waits: Map<string, RunningWait>
   finished?: { ok: boolean; ms: number }
 }
 
@@ -77,6 +85,7 @@ export const createRunState = (command: string, nowMs: number): RunState => ({
   lanes: new Map(),
   running: new Map(),
   checks: new Map(),
+  waits: new Map(),
 })
 
 /** Name of the counted units for this command. */
@@ -206,6 +215,12 @@ export const updateRunState = (state: RunState, event: Event): void => {
     case 'step.progress':
       applyProgressEvent(state, event)
       break
+    case 'wait.progress':
+      state.waits.set(event.step ?? '', { ...event, startedMs: state.nowMs - event.ms })
+      break
+    case 'wait.done':
+      state.waits.delete(event.step ?? '')
+      break
     case 'step.done':
     case 'step.failed': {
       const lane = ensureLane(state, event.machine ?? '')
@@ -238,11 +253,18 @@ export const updateRunState = (state: RunState, event: Event): void => {
   }
 }
 
-/** Remaining milliseconds at the recent speed. Undefined until the speed is known. */
-export const estimateRemainingMs = (amount: StepAmount): number | undefined => {
+/** Without progress for this long, the earlier speed says nothing about the rest. */
+const stallMs = 10_000
+
+/** Remaining milliseconds at the recent speed. Undefined while the speed is unknown. */
+export const estimateRemainingMs = (amount: StepAmount, nowMs?: number): number | undefined => {
   const first = amount.samples[0]
-  const last = amount.samples.at(-1)
+  // Samples that repeat the amount would only make the estimate grow.
+  const last = amount.samples.find(({ done }) => done === amount.done)
   if (!first || !last || last.atMs - first.atMs < 3000 || last.done <= first.done) return undefined
+
+  const latestMs = nowMs ?? amount.samples.at(-1)?.atMs ?? 0
+  if (latestMs - last.atMs > stallMs) return undefined
 
   const elapsedMs = last.atMs - first.atMs
   const amountInWindow = last.done - first.done

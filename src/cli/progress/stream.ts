@@ -1,4 +1,5 @@
 import { type Run, startRun } from '../../run/journal.js'
+import { reportWaits } from '../../run/report-waits.js'
 import type { Context } from '../context.js'
 import { selectGlyphs } from '../glyphs.js'
 import { type Progress, startLiveProgress } from './live.js'
@@ -61,7 +62,9 @@ export const withProgress = async <T>(
 ): Promise<T> => {
   const progress = openProgress(command, context, output)
   try {
-    return await operation({ ...progress.run, dryRun: context.dryRun })
+    return await reportWaits(progress.run.emit, () =>
+      operation({ ...progress.run, dryRun: context.dryRun }),
+    )
   } finally {
     progress.close()
   }

@@ -60,7 +60,12 @@ export const createDrillNamespace = async (
   }
 
   await until(
-    { everyMs: 300, withinMs, isTransient: () => true },
+    {
+      waitsFor: `the namespace ${name} to be created`,
+      everyMs: 300,
+      withinMs,
+      isTransient: () => true,
+    },
     () => connections.anyServer.request(create),
     (lastError) => {
       throw problemError(
@@ -95,7 +100,13 @@ export const waitForNamespaceRemoval = (
   }
 
   return until<boolean>(
-    { everyMs: 500, withinMs, signal, isTransient: () => true },
+    {
+      waitsFor: `the namespace ${name} to be deleted`,
+      everyMs: 500,
+      withinMs,
+      signal,
+      isTransient: () => true,
+    },
     isGone,
     () => false,
   ).catch(fallBackTo(false))

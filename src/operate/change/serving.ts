@@ -128,20 +128,23 @@ export const observeApi = async (
   const unhealthyMachines = new Set<string>()
   const leaders = new Set<string>()
   const callOptions = { deadlineMs: queryTimeoutMs }
-  const retry = <T>(poll: () => Promise<T | undefined>): Promise<T | undefined> =>
-    until<T | undefined>({ ...retryOptions, clock }, poll, () => undefined)
+  const retry = <T>(waitsFor: string, poll: () => Promise<T | undefined>): Promise<T | undefined> =>
+    until<T | undefined>({ ...retryOptions, clock, waitsFor }, poll, () => undefined)
 
   const apiServerQueries = [...apiServers].map(async ([machine, client]) => {
     if (!machines.has(machine)) return
 
-    const isReady = await retry(async () => (await client.readyz(callOptions)).ready || undefined)
+    const isReady = await retry(
+      `the API server of ${machine} to be ready`,
+      async () => (await client.readyz(callOptions)).ready || undefined,
+    )
     if (!isReady) unhealthyMachines.add(machine)
   })
 
   const etcdQueries = etcd.map(async ({ machine, client }) => {
     if (!machines.has(machine)) return
 
-    const status = await retry(async () => {
+    const status = await retry(`the etcd member ${machine} to respond`, async () => {
       const response = await client.status(callOptions)
       const hasLeader = response.leaderId !== '0'
       return hasLeader ? response : undefined

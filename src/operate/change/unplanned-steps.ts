@@ -8,7 +8,7 @@ import type { Step, StepStatus } from '../../steps/step.js'
  * A server that is briefly slow can make a completed step look pending, so retry before blocking
  * it.
  */
-const defaultRetryOptions: RetryOptions = { everyMs: 1000, withinMs: 3000 }
+const defaultRetryOptions: Omit<RetryOptions, 'waitsFor'> = { everyMs: 1000, withinMs: 3000 }
 
 /**
  * Blocks steps that have become necessary since the plan was made, because no guard has seen them.
@@ -33,7 +33,8 @@ export const blockUnplannedSteps = (
     }
 
     const location = step.machine === undefined ? {} : { machine: step.machine }
-    return until(retryOptions, pollStatus, () => ({
+    const waitsFor = `the step ${step.id} to match the plan`
+    return until({ ...retryOptions, waitsFor }, pollStatus, () => ({
       state: 'blocked',
       problem: problem('plan-outdated', { step: step.id, reason }, location),
     }))

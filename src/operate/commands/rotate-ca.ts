@@ -4,6 +4,7 @@
 
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { pause } from '../../base/clock.js'
+import { whileWaiting } from '../../base/waiting.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
@@ -218,7 +219,10 @@ const checkOldKeyUsage = async (
     text: 'waits two minutes, until all clients have read their new tokens',
   })
 
-  await pause(tokenReloadMs, session.ctx.signal)
+  await whileWaiting(
+    { waitsFor: 'all clients to read their new tokens', withinMs: tokenReloadMs },
+    () => pause(tokenReloadMs, session.ctx.signal),
+  )
   session.ctx.signal?.throwIfAborted()
   return undefined
 }

@@ -52,7 +52,8 @@ const waitForHolders = (
       : undefined
   }
 
-  return until({ everyMs: 100, withinMs: electionTimeoutMs, signal }, pollHolders, () => {
+  const waitsFor = `a load balancer to take ${addresses.join(' and ')}`
+  return until({ waitsFor, everyMs: 100, withinMs: electionTimeoutMs, signal }, pollHolders, () => {
     const stderr = `it does not take ${addresses.join(' and ')}`
     throw problemError(
       'balancer-start-failed',

@@ -282,8 +282,8 @@ export const runTasksUntilDone = async (
       return nextTask?.reason === reason ? undefined : { task: nextTask }
     }
 
-    task = (
-      await until({ everyMs: 300, withinMs: effectTimeoutMs, signal }, pollNextTask, throwStuck)
-    ).task
+    const waitsFor = `Pacemaker to apply a change (${reason})`
+    const retryOptions = { waitsFor, everyMs: 300, withinMs: effectTimeoutMs, signal }
+    task = (await until(retryOptions, pollNextTask, throwStuck)).task
   }
 }

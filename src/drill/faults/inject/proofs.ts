@@ -33,7 +33,12 @@ export const waitForProof = async (
   }
 
   return await until(
-    { everyMs: pollIntervalMs, withinMs: timeoutMs, signal },
+    {
+      waitsFor: () => `the fault to begin or end (${lastProof.says})`,
+      everyMs: pollIntervalMs,
+      withinMs: timeoutMs,
+      signal,
+    },
     poll,
     () => lastProof,
   )

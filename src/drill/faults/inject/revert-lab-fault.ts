@@ -31,7 +31,11 @@ const lockTimeoutMs = 150_000
  */
 export const withRecordLock = async <T>(path: string, work: () => Promise<T>): Promise<T> => {
   const lock = await until(
-    { everyMs: 50, withinMs: lockTimeoutMs },
+    {
+      waitsFor: `another process to revert the fault ${path}`,
+      everyMs: 50,
+      withinMs: lockTimeoutMs,
+    },
     () => tryProcessLock(`fault ${path}`),
     () => {
       throw problemError('fault-not-reverted', {

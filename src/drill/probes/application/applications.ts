@@ -111,7 +111,13 @@ export const startApplications = async (
     }
 
     const readyFacts = await until(
-      { everyMs: 1000, withinMs, signal, isTransient: () => true },
+      {
+        waitsFor: () => `${lastFailure.probe} to respond (${lastFailure.reason || 'not read yet'})`,
+        everyMs: 1000,
+        withinMs,
+        signal,
+        isTransient: () => true,
+      },
       pollReadiness,
       (lastError) => {
         const reason =

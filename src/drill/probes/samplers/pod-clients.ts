@@ -28,7 +28,7 @@ export const startPodClients = (
 
   // The Service addresses are looked up in the background. The agents wait until they are known.
   void until(
-    { everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal },
+    { waitsFor: null, everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal },
     discoverQueries,
     () => undefined,
   ).then((discoveredQueries) => {

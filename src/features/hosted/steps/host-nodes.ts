@@ -43,7 +43,11 @@ export const onHostNodes = async (
 
   const attempts = names.map((name) =>
     until<{ name: string; error?: unknown }>(
-      { ...retryOptions, signal: ctx.signal },
+      {
+        waitsFor: `${name} of the host cluster to respond, or to become NotReady`,
+        ...retryOptions,
+        signal: ctx.signal,
+      },
       async () => {
         try {
           await change(fleet.machine(name))

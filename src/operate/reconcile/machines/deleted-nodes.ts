@@ -64,6 +64,7 @@ const waitForRegistration = async (ctx: Session['ctx'], machine: string): Promis
   }
 
   const retryOptions = {
+    waitsFor: `the kubelet of ${machine} to register again`,
     everyMs: 500,
     withinMs: registrationTimeoutSeconds * 1000,
     signal: ctx.signal,
