@@ -45,9 +45,9 @@ export interface Loss {
   /**
    * `replica`: its last ready replica, with no node for a replacement. `pod`: a pod that no
    * controller replaces. `objects`: those of a kind or a namespace. `connections`: those that a
-   * NetworkPolicy does not allow.
+   * NetworkPolicy does not allow. `test`: a Node would change without its smoke test.
    */
-  loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects' | 'connections'
+  loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects' | 'connections' | 'test'
   /** `Kind namespace/name`. */
   application: string
   /** The refusal, with the cause and the hint. */

@@ -334,6 +334,7 @@ export const problemCodes = {
   'address-leaves-pool': 'Q4336',
   'address-loses-metallb': 'Q4337',
   'node-worse-with-programs': 'Q4338',
+  'node-not-testable': 'Q4343',
   'flag-rejected': 'Q4351',
   'manifests-taken-back': 'Q4352',
   'manifests-partly-taken-back': 'Q4353',

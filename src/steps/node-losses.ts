@@ -1,5 +1,5 @@
-// Predicts which applications lose pods because of new taints, labels or a lower maxPods on their
-// nodes. The user must allow such a "loss" with --accept-loss.
+// Predicts which applications lose pods because of new taints or labels on their nodes. The user
+// must allow such a "loss" with --accept-loss.
 
 import type { NodeClient } from '../drain/access.js'
 import type { Node, Taint } from '../drain/cordon.js'
@@ -13,17 +13,14 @@ import {
   tolerates,
 } from '../drain/pods.js'
 import { matchesLabelSelector, matchesNodeSelector } from '../drain/selectors.js'
-import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { MachineSpec } from '../model/cluster.js'
 import { formatTaint, listDeclaredTaints } from '../model/node.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
-import { mergeKubeletParts } from '../render/kubelet-parts.js'
 import { probeNamespace } from '../render/probe.js'
 import { listDeclaredLabels } from './node-settings.js'
 
 interface PodContext {
-  /** All pods on the same node. */
-  nodePods: readonly Pod[]
   /** The pod template of its DaemonSet. In the pod itself, the node name replaces the affinity. */
   template: Pod | undefined
 }
@@ -48,7 +45,7 @@ const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, P
   )
 }
 
-const isMirrorPod = ({ metadata }: Pod): boolean =>
+export const isMirrorPod = ({ metadata }: Pod): boolean =>
   metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /** A toleration with tolerationSeconds only delays the eviction. */
@@ -71,15 +68,25 @@ const buildTaintRules = (machine: MachineSpec, node: Node): EvictionRule[] => {
   })
 }
 
+/** All labels of a node after quorate has applied `desiredLabels`. */
+export const predictLabels = (
+  node: Node,
+  desiredLabels: Record<string, string> = {},
+): Record<string, string> => {
+  const declaredKeys = listDeclaredLabels(node)
+  const liveLabels = Object.entries(node.metadata.labels ?? {})
+  const otherLabels = liveLabels.filter(([key]) => !declaredKeys.includes(key))
+
+  return { ...Object.fromEntries(otherLabels), ...desiredLabels }
+}
+
 /**
  * Only a DaemonSet deletes a pod whose node no longer matches. Adding a label can exclude a node,
  * too.
  */
 const buildLabelRules = (desiredLabels: Record<string, string>, node: Node): EvictionRule[] => {
   const { labels: liveLabels = {} } = node.metadata
-  const declaredKeys = listDeclaredLabels(node)
-  const otherLabels = Object.entries(liveLabels).filter(([key]) => !declaredKeys.includes(key))
-  const labels = { ...Object.fromEntries(otherLabels), ...desiredLabels }
+  const labels = predictLabels(node, desiredLabels)
 
   const allKeys = Object.keys({ ...liveLabels, ...labels })
   const changedKeys = allKeys.filter((key) => labels[key] !== liveLabels[key])
@@ -96,23 +103,6 @@ const buildLabelRules = (desiredLabels: Record<string, string>, node: Node): Evi
   return [rule]
 }
 
-const kubeletDefaultMaxPods = 110
-
-const buildCapacityRules = (cluster: Cluster, machine: MachineSpec, node: Node): EvictionRule[] => {
-  const { config, flags } = mergeKubeletParts(cluster, machine)
-  const maxPods = Number(flags['max-pods'] ?? config.maxPods) || kubeletDefaultMaxPods
-  const status = node.status as { capacity?: { pods?: string } } | undefined
-  const isShrinking = maxPods < Number(status?.capacity?.pods)
-  if (!isShrinking) return []
-
-  const rule: EvictionRule = (_, { nodePods }) => {
-    if (nodePods.length <= maxPods) return undefined
-    return `the node has ${nodePods.length} pods, and maxPods becomes ${maxPods}`
-  }
-
-  return [rule]
-}
-
 /** A node with the labels that quorate will declare for it. */
 export interface NodeChange {
   machine: MachineSpec
@@ -120,7 +110,7 @@ export interface NodeChange {
   labels: Record<string, string>
 }
 
-interface Eviction {
+export interface Eviction {
   pod: Pod
   node: string
   cause: string
@@ -139,7 +129,7 @@ const predictEvictions = (
     if (isMirrorPod(pod) || pod.metadata.namespace === probeNamespace) continue
 
     const template = templates.get(getApplicationName(pod))
-    const cause = rules.map((rule) => rule(pod, { nodePods, template })).find(Boolean)
+    const cause = rules.map((rule) => rule(pod, { template })).find(Boolean)
     if (cause) evictions.push({ pod, node, cause })
   }
 
@@ -149,7 +139,7 @@ const predictEvictions = (
 /**
  * One loss for each application and node. CoreDNS counts only if none of its running pods stays.
  */
-const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] => {
+export const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] => {
   const dnsSurvives = pods.some(
     (pod) =>
       getApplicationName(pod) === corednsName &&
@@ -174,17 +164,12 @@ const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] 
 
 export const findNodeSettingLosses = async (
   client: NodeClient,
-  cluster: Cluster,
   changes: readonly NodeChange[],
 ): Promise<Loss[]> => {
   const affectedNodes = changes
     .map(({ machine, node, labels }) => ({
       name: machine.name,
-      rules: [
-        ...buildTaintRules(machine, node),
-        ...buildLabelRules(labels, node),
-        ...buildCapacityRules(cluster, machine, node),
-      ],
+      rules: [...buildTaintRules(machine, node), ...buildLabelRules(labels, node)],
     }))
     .filter(({ rules }) => rules.length > 0)
   if (affectedNodes.length === 0) return []

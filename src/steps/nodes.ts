@@ -20,7 +20,7 @@ import { formatObjectName } from './edits/object-record.js'
 import { createFlannelAnnotator } from './flannel-address.js'
 import { removalReason } from './leave.js'
 import { hasPodSubnetMoved, listUnfinishedNodeMoves, replaceMovedNodes } from './moved-nodes.js'
-import { findNodeSettingLosses, type NodeChange } from './node-losses.js'
+import { findNodeSettingLosses, type NodeChange, predictLabels } from './node-losses.js'
 import { listDeclaredLabels } from './node-settings.js'
 import { computeDesiredTaints, taintsAnnotation } from './node-taints.js'
 import { rebootReason } from './reboot.js'
@@ -168,7 +168,7 @@ const predictLosses = (
     changes.push({ machine, node, labels })
   }
 
-  return findNodeSettingLosses(client, ctx.cluster, changes)
+  return findNodeSettingLosses(client, changes)
 }
 
 const readNodes = async (client: {
@@ -258,6 +258,27 @@ export const declareNodes: StepWork = {
   },
 }
 
+/** A Node with the labels and taints that it has once the cluster file is applied. */
+export const predictDeclaredNode = (ctx: StepContext, liveNode: Node): Node => {
+  const machine = getMachineByName(ctx.cluster.machines, liveNode.metadata.name)
+  const { metadata, spec } = buildNode(ctx, machine, {}, liveNode)
+
+  return {
+    ...liveNode,
+    metadata: { ...liveNode.metadata, labels: predictLabels(liveNode, metadata.labels) },
+    spec: { ...liveNode.spec, ...spec },
+  }
+}
+
+/** Applies one Node ahead of `declareNodes`, unless that has to create it again. */
+export const declareOneNode = async (ctx: StepContext, name: string): Promise<void> => {
+  const machine = getMachineByName(ctx.cluster.machines, name)
+  const liveNodes = await queryApiServer(ctx, readNodes)
+  if (hasPodSubnetMoved(ctx.cluster, machine, liveNodes.get(name))) return
+
+  await declareNode(ctx, machine, createFlannelAnnotator(ctx.cluster, liveNodes)(machine))
+}
+
 /**
  * Applies a machine's Node before `start` starts its kubelet. Otherwise a node that joins a running
  * cluster could get pods before it has its labels and taints.
@@ -273,10 +294,7 @@ export const withDeclaredNode = (start: StepWork): StepWork => ({
     // Without an API server, no pod is scheduled, and this machine may be the one that brings it
     // back.
     if (isJoiningWithSettings && (await ctx.inService()) && (await ctx.api(2000))) {
-      const liveNodes = await queryApiServer(ctx, readNodes)
-      if (!hasPodSubnetMoved(ctx.cluster, machine, liveNodes.get(name))) {
-        await declareNode(ctx, machine, createFlannelAnnotator(ctx.cluster, liveNodes)(machine))
-      }
+      await declareOneNode(ctx, name)
     }
 
     await start.run(ctx, name)

@@ -62,7 +62,7 @@ export const withPasswords = (
   return [...files, ...filledFiles]
 }
 
-const isPullFile = (path: string): boolean =>
+export const isPullFile = (path: string): boolean =>
   path === registriesScriptPath ||
   pullDirectories.some((directory) => path.startsWith(`${directory}/`))
 

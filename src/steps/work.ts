@@ -16,6 +16,11 @@ import { initialiseEtcd, promoteEtcd, removePreviousMember, retireEtcd, startEtc
 import { withEtcdDisk } from './etcd-disk.js'
 import { waitForExternalBalancer } from './external-balancer.js'
 import { uploadKubeadmConfig } from './kubeadm-records.js'
+import {
+  reconfiguresKubelet,
+  replacesKubelet,
+  withAdmissionGuard,
+} from './kubelet-admission/guard.js'
 import { withKubeletFlagCheck } from './kubelet-flags.js'
 import { configureMachine, reachMachine } from './machines.js'
 import { declareNodes, withDeclaredNode } from './nodes.js'
@@ -31,8 +36,12 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
   'machines/renew': renewExpiredCertificates,
   'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlagCheck(uploadBundle))),
-  'machines/install': withPodTermination(installBundle),
-  'machines/configure': withMetrics(configureMachine),
+  'machines/install': withAdmissionGuard(withPodTermination(installBundle), {
+    when: replacesKubelet,
+  }),
+  'machines/configure': withAdmissionGuard(withMetrics(configureMachine), {
+    when: reconfiguresKubelet,
+  }),
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,
   'balancer/start': startBalancer,
@@ -45,14 +54,14 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'etcd/promote': promoteEtcd,
   'etcd/retire': retireEtcd,
   'etcd/remove': removePreviousMember,
-  'control-plane/start': withDeclaredNode(startControlPlane),
+  'control-plane/start': withDeclaredNode(withAdmissionGuard(startControlPlane)),
   'control-plane/answer': waitForApi,
   'hosted/host': findHost,
   'hosted/images': sendHostedImages,
   'hosted/version': changeHostedVersion,
   'hosted/routes': installGuestRoutes,
   'hosted/declare': declareHosted,
-  'worker/start': withDeclaredNode(startWorker),
+  'worker/start': withDeclaredNode(withAdmissionGuard(startWorker)),
   'nodes/drain': drainForUpgrade,
   'nodes/uncordon': uncordonAfterUpgrade,
   'cluster/nodes': declareNodes,

@@ -175,9 +175,8 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     expect(await listTaints()).toEqual(['dedicated=db'])
   })
 
-  it('names the applications that a taint or a lower maxPods would evict', async () => {
+  it('names the applications that a taint would evict', async () => {
     await declare(stacked())
-    await server.client.patch(`${path}/status`, { status: { capacity: { pods: '110' } } })
 
     const createPod = (name: string, tolerations: object[]) =>
       server.client.create({
@@ -199,8 +198,6 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
 
     const evicting = { taints: ['dedicated=db:NoExecute'] }
     expect(await listLosses(db)).toEqual([])
-    expect(await listLosses({ kubelet: { config: { maxPods: 3 } } })).toEqual([])
-    expect(await listLosses({ kubelet: { config: { maxPods: 2 } } })).toHaveLength(3)
     expect(await listLosses(evicting)).toEqual(['Pod default/cache', 'Pod default/web'])
     await expect(declare(withWorker(evicting))).rejects.toThrow('Q4511')
     expect(await listTaints()).toEqual([])

@@ -36,6 +36,7 @@ const machine = (roles, removed, ctrExit = 0) => {
   return {
     cluster: { ...demo, loadBalancer: undefined, machines },
     fleet,
+    inService: async () => false,
     facts: async () => ({ machine: 'm', files, units, versions }),
     invalidateCache: () => {},
     bundleDigest: 'now',

@@ -189,6 +189,7 @@ const describeLoss = ({ loses, problem: { data } }: Loss): string =>
   ({
     replica: 'loses its last replica',
     pod: 'loses a pod that nothing replaces',
+    test: 'changes without a test pod',
     volume: 'loses its volume',
     connections: 'begins to drop connections',
     objects: `is deleted, with ${data.what ?? 'its objects'}`,

@@ -35,7 +35,7 @@ once.`,
   'Q4334 configuration-taken-back': {
     title: 'A new configuration was rolled back',
     message:
-      '{unit} did not become healthy with the new files ({reason}). It runs again with the previous {files}. Its log:\n{log}',
+      '{unit} did not become healthy with the new files ({reason}). It runs again with the previous {files}.\n{log}',
     remedy:
       'correct the cause in the cluster file or on the machine, then run the same command again',
     explain: `After quorate has changed the files of a machine, it waits until each unit runs with
@@ -53,7 +53,7 @@ A drop-in of your own can conflict with a new file. To list all files of a unit:
   'Q4335 take-back-failed': {
     title: 'A unit is healthy neither with the new nor with the previous files',
     message:
-      '{unit} did not become healthy with the new files ({reason}), and rolling back to the previous {files} did not help ({failures}). Its log:\n{log}',
+      '{unit} did not become healthy with the new files ({reason}), and rolling back to the previous {files} did not help ({failures}).\n{log}',
     remedy:
       'find the cause with journalctl -u {unit} on the machine, correct it, then run the same command again',
     explain: `The cause is probably not in these files. Certificates, keys and binaries are never
@@ -75,6 +75,19 @@ A frequent cause is a kubelet setting that was added together with the version. 
 cluster file.
 
 If new pods fail on a worker in a Kubernetes upgrade, it stays cordoned until they work.`,
+    exit: 1,
+  },
+  'Q4343 node-not-testable': {
+    title: 'A node cannot be tested',
+    message: 'the effect of the change on {node} cannot be tested: {reason}',
+    remedy: '{advice}; or add --accept-loss to change the node without that test',
+    explain: `Before and after it changes the kubelet or containerd of a node, quorate starts a test
+pod there, in the namespace quorate-system. Without that pod, a setting that breaks new pods would
+reach all nodes. So the change stops before this node.
+
+The pod meets the Pod Security level restricted, and adapts its requests and limits to the policies
+of its namespace. If a policy requires more, exempt the namespace. If the node is full, move a pod
+or raise maxPods.`,
     exit: 1,
   },
 } satisfies CodeEntries

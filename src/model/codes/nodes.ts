@@ -59,10 +59,15 @@ components would ignore it. Field names are case-sensitive, and depend on the Ku
     title: 'A node setting would terminate pods',
     message: '{application} would lose its pods on {node}: {cause}',
     remedy:
-      'change the application first, or move it with quorate machine drain {node}; or add --accept-loss',
+      'change the application or the settings of {node} so that they match; or add --accept-loss',
     explain: `A taint with the effect NoExecute deletes all pods that do not tolerate it, at once
 and whatever their disruption budgets say. A DaemonSet leaves a node whose labels it no longer
-selects. A kubelet that restarts terminates the pods beyond its maxPods.`,
+selects.
+
+A kubelet that restarts terminates the pods that it would not admit as new ones: those that need a
+label which the node has lost, that exceed maxPods or the allocatable resources, or that use a
+sysctl which is no longer allowed. It restarts for new settings, binaries and certificates, and
+with the static pods of a control plane. To move the pods first: quorate machine drain NODE`,
     exit: 1,
   },
   'Q4513 coredns-would-preempt': {

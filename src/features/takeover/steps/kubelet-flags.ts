@@ -1,5 +1,6 @@
 import { guestScript } from '../../../machine/guest-script.js'
 import { kubeletUnitPath } from '../../../render/systemd.js'
+import { withAdmissionGuard } from '../../../steps/kubelet-admission/guard.js'
 import { notifyUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
 
@@ -16,7 +17,7 @@ const dropIn = {
  * received the flags from the file, so that it never runs without them. The user's files stay as
  * they are.
  */
-export const unsetKubeletExtraArgs: StepWork = {
+export const unsetKubeletExtraArgs: StepWork = withAdmissionGuard({
   observe: async (ctx, machine) => {
     const { stdout } = await ctx.fleet
       .machine(machine)
@@ -39,4 +40,4 @@ export const unsetKubeletExtraArgs: StepWork = {
       machine,
     })
   },
-}
+})

@@ -3,6 +3,7 @@ import { etcdMachines, hasEtcdPod } from '../../../model/cluster.js'
 import type { MachineFacts } from '../../../model/observed.js'
 import { installBinaries } from '../../../steps/binaries.js'
 import { isRestartUnfinished, restartEtcdPod } from '../../../steps/control-plane.js'
+import { withAdmissionGuard } from '../../../steps/kubelet-admission/guard.js'
 import { describeVersionUpdates, planBinaryUpdate } from '../../../steps/newer-version.js'
 import { notifyUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
@@ -76,5 +77,13 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
     await Promise.all(outdatedMembers.map(({ machine }) => upload(machine)))
   }
 
-  return { machines, continues: memberFacts.some(isRestartUnfinished), prepare, work }
+  return {
+    machines,
+    continues: memberFacts.some(isRestartUnfinished),
+    prepare,
+    work: withAdmissionGuard(work, {
+      when: async (_, machine) => runsAsPod(machine),
+      keepsNode: true,
+    }),
+  }
 }
