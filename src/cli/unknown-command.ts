@@ -5,13 +5,13 @@ import { commonFlags } from './help.js'
 import { longFlag, shortFlag } from './usage.js'
 
 /** Names that other tools use for these commands. */
-const synonyms: Readonly<Record<string, string>> = {
-  create: 'up',
-  start: 'up',
-  restart: 'machine reboot',
-  delete: 'down',
-  destroy: 'down',
-}
+const synonyms: ReadonlyMap<string, string> = new Map([
+  ['create', 'up'],
+  ['start', 'up'],
+  ['restart', 'machine reboot'],
+  ['delete', 'down'],
+  ['destroy', 'down'],
+])
 
 /** These replace or delete data. A similar spelling is not enough to suggest them. */
 const neverGuessed: readonly string[] = ['restore', 'recover', 'leave', 'down']
@@ -33,7 +33,7 @@ const suggestCommand = (argument: string, paths: readonly string[]): string | un
     )
 
   const uniqueSubcommand = secondMatch ? undefined : match
-  return synonyms[argument] ?? uniqueSubcommand ?? findSimilar()
+  return synonyms.get(argument) ?? uniqueSubcommand ?? findSimilar()
 }
 
 /**

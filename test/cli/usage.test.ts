@@ -11,6 +11,8 @@ describe('wrong usage ends with one message that has a code and a hint, status 2
     [['statsu', '-o', 'json'], 'Q4901', 'quorate status -o json'],
     [['restart', 'cp-1'], 'Q4901', 'quorate machine reboot cp-1'],
     [['machines', 'add', 'w-3'], 'Q4901', 'quorate machine add w-3'],
+    [['constructor'], 'Q4901', 'quorate --help'],
+    [['__proto__'], 'Q4901', 'quorate --help'],
     [['machine', 'frob'], 'Q4901', 'quorate machine --help'],
     ...['restor', 'recovr', 'leav', 'dwon'].map((word): [string[], string, string] => [
       [word],
