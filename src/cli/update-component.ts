@@ -58,5 +58,5 @@ export const updateComponent = async (input: CommandInput, context: Context): Pr
     context.out.write(`${view.renderUpdateResult(result, style).join('\n')}\n`)
   }
 
-  return 0
+  return result.checks.every((check) => check.verdict === 'True') ? 0 : 4
 }

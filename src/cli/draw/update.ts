@@ -1,7 +1,7 @@
 import { plural } from '../../drill/report/format.js'
 import type { UpdatePlan, UpdateResult } from '../../operate/commands/update/update.js'
 import { formatElapsed } from '../duration.js'
-import { renderChecksSummary } from './checks.js'
+import { renderChecksSummary, renderFailedChecks } from './checks.js'
 import { renderClientMeasurements } from './client-figures.js'
 import { renderBatches, renderConsequences } from './plan.js'
 import type { Style } from './topology.js'
@@ -23,7 +23,7 @@ const renderVersions = ({ updates }: Pick<UpdateResult, 'updates'>): string[] =>
 /** Renders the new versions, and the order in which the machines change. */
 export const renderUpdatePlan = (updatePlan: UpdatePlan, style: Style): string[] =>
   updatePlan.updates.length === 0
-    ? [describeUpToDate(updatePlan)]
+    ? [describeUpToDate(updatePlan), ...renderConsequences(updatePlan.plan, style)]
     : [
         style.palette.bold(updatePlan.cluster),
         ...renderVersions(updatePlan),
@@ -46,5 +46,6 @@ export const renderUpdateResult = (result: UpdateResult, style: Style): string[]
     ...renderClientMeasurements(result.clients, style),
     '',
     renderChecksSummary(result.checks, style, 'necessary checks'),
+    ...renderFailedChecks(result.checks, style).map((line) => `  ${line}`),
   ]
 }
