@@ -1,7 +1,7 @@
 #!/bin/sh
 # Locks this host for one operator, so that two of them do not change its cluster at the same time.
 # Runs over SSH.
-#   action         take, refresh or release
+#   action         take, refresh, release, or check, which changes nothing
 #   path           file of the lock; it holds the owner
 #   stale_seconds  a lock that was not refreshed for this long may be taken: its owner died
 #   computer       part of the owner that identifies its lock on its own computer. Another owner
@@ -16,6 +16,7 @@ directory=$(dirname "$path")
 
 # A release may remove the directory while this script waits for it.
 for try in 1 2 3; do
+  [ "$action" != check ] || break
   # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian and Red Hat before
   mkdir -p "$directory" && command exec 9< "$directory" && flock -w 10 9 &&
     [ "$directory" -ef /proc/self/fd/9 ] && break
@@ -40,7 +41,7 @@ if [ "$action" = release ]; then
   rm -f "$path"
   # Nothing stays on a host that quorate does not manage.
   [ -e /etc/quorate ] || rmdir "$directory" 2>/dev/null || true
-else
+elif [ "$action" != check ]; then
   # On refresh too: a host that was restarted has lost the file.
   echo "$owner" > "$path.new" && mv "$path.new" "$path"
 fi

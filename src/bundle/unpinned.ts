@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs'
 import { chmod, copyFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { supportedArchitectures } from '../base/architecture.js'
 import { describeError } from '../base/describe-error.js'
 import { computeFileDigest } from '../base/file-digest.js'
 import { sha256 } from '../base/sha256.js'
@@ -13,10 +14,11 @@ import { type ProblemName, problemCodes } from '../model/problem-codes.js'
 import { getParentLabel } from './assemble.js'
 import type { BundleBuildContext } from './binaries.js'
 import type { Source } from './bundle.js'
+import { cacheRoot } from './cache.js'
 import { computeCacheKey } from './cache-key.js'
 import { downloadReleases, releaseLabel } from './from-releases.js'
 import { readManifest } from './manifest.js'
-import type { Pins } from './pins.js'
+import { type Pins, readPins } from './pins.js'
 import { shownStep } from './progress.js'
 import { listBundlesWithKubernetes } from './ready.js'
 import { fetchPublishedDigest } from './release-files.js'
@@ -144,14 +146,49 @@ const download = async (
 
     return releaseLabel(pin)
   } catch (error) {
-    if (!isProblem(error, 'download-failed')) throw error
-
-    throw problemError(
-      'kubernetes-programs-unavailable',
-      { version, reason: `${error.problem.data.url}: ${error.problem.data.reason}` },
-      { cause: error },
-    )
+    throw toUnavailableError(version, error)
   }
+}
+
+const toUnavailableError = (version: string, error: unknown): unknown => {
+  if (!isProblem(error, 'download-failed')) return error
+
+  return problemError(
+    'kubernetes-programs-unavailable',
+    { version, reason: `${error.problem.data.url}: ${error.problem.data.reason}` },
+    { cause: error },
+  )
+}
+
+const requireDownloadAllowed = (version: string, source: UnpinnedRequest['source']): void => {
+  if (source !== 'modules') return
+
+  throw problemError('kubernetes-programs-unavailable', {
+    version,
+    reason: '--source modules compiles only pinned versions',
+  })
+}
+
+/**
+ * Throws kubernetes-programs-unavailable unless a version is pinned, cached or published. Downloads
+ * at most a checksum.
+ */
+export const requireKubernetesAvailable = async (
+  version: string,
+  { source = 'auto', signal }: { source?: UnpinnedRequest['source']; signal: AbortSignal },
+): Promise<void> => {
+  const { unpinned } = await readPins(version)
+  if (!unpinned) return
+
+  for (const processor of supportedArchitectures) {
+    const spec = { kubernetesVersion: version, processor }
+    if ((await listBundlesWithKubernetes(cacheRoot(), spec)).length > 0) return
+  }
+
+  requireDownloadAllowed(version, source)
+  await fetchPublishedDigest(unpinned.release.url ?? '', { signal }).catch((error: unknown) => {
+    throw toUnavailableError(version, error)
+  })
 }
 
 const copyOrDownload = async (
@@ -161,12 +198,7 @@ const copyOrDownload = async (
 ): Promise<CachedBinaries> => {
   const { version, release } = unpinned
   const { source, folder: directory, kubernetesDigest: expected } = request
-  if (directory === undefined && source === 'modules') {
-    throw problemError('kubernetes-programs-unavailable', {
-      version,
-      reason: '--source modules compiles only pinned versions',
-    })
-  }
+  if (directory === undefined) requireDownloadAllowed(version, source)
 
   const sourceLocation =
     directory === undefined ? toMirrorUrl(release.url ?? '') : resolve(directory)

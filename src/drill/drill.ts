@@ -186,6 +186,17 @@ export const runDrill = async (
   return { ...evaluation, directory, ...(problem ? { problem } : {}) }
 }
 
+/** Throws drill-cluster-unhealthy like `runDrill`, but reverts no leftover faults first. */
+export const requireReadyForDrill = async (
+  environment: DrillEnvironment,
+  { force = false, signal }: Pick<DrillOptions, 'force' | 'signal'>,
+): Promise<void> => {
+  if (force) return
+
+  const { results } = await environment.waitForChecks(healthyTimeoutMs, signal)
+  requireHealthy(results, environment.cluster.name, force)
+}
+
 /**
  * Reverts and reports faults that an earlier drill left open, then runs all checks. Returns the
  * failing checks that `force` accepted.

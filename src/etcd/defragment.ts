@@ -50,30 +50,44 @@ export const defragment = async (
 ): Promise<DefragmentResult[]> => {
   const results: DefragmentResult[] = []
 
+  for (;;) {
+    access.signal?.throwIfAborted()
+    const next = await findNextToDefragment(access, always, results)
+    if (!next) return results
+
+    const { list, member, status } = next
+    await transferEtcdLeadership(access, member)
+
+    const toBytes = await defragmentMember(access, list, member, status)
+    results.push({ member: member.name, fromBytes: status.dbSizeBytes, toBytes })
+  }
+}
+
+/**
+ * Finds the member to defragment after those in `results`. Changes nothing. Throws
+ * etcd-quorum-at-risk and machine-disk-too-small.
+ */
+export const findNextToDefragment = async (
+  access: EtcdAccess,
+  always: boolean,
+  results: readonly DefragmentResult[] = [],
+): Promise<{ list: MemberList; member: EtcdMemberFacts; status: EtcdStatus } | undefined> => {
   const isDue = ({ member, status }: Voter): boolean => {
     if (!status) return false
     if (results.some((result) => result.member === member.name)) return false
     return always || isFragmented(status)
   }
 
-  for (;;) {
-    access.signal?.throwIfAborted()
-    const list = await waitForMemberList(access, access.cluster.name, 10_000)
-    const voters = await observeVoters(access, list)
+  const list = await waitForMemberList(access, access.cluster.name, 10_000)
+  const voters = await observeVoters(access, list)
 
-    const [nextVoter] = voters
-      .filter(isDue)
-      .sort((a, b) => Number(isLeader(a)) - Number(isLeader(b)))
-    if (!nextVoter?.status) return results
+  const [nextVoter] = voters.filter(isDue).sort((a, b) => Number(isLeader(a)) - Number(isLeader(b)))
+  if (!nextVoter?.status) return undefined
 
-    const { member, status } = nextVoter
-    requireQuorumAmongOthers(access, voters, nextVoter)
-    await requireDiskSpace(access, member, status)
-    await transferEtcdLeadership(access, member)
-
-    const toBytes = await defragmentMember(access, list, member, status)
-    results.push({ member: member.name, fromBytes: status.dbSizeBytes, toBytes })
-  }
+  const { member, status } = nextVoter
+  requireQuorumAmongOthers(access, voters, nextVoter)
+  await requireDiskSpace(access, member, status)
+  return { list, member, status }
 }
 
 const isLeader = ({ member, status }: Voter): boolean => status?.leaderId === member.id

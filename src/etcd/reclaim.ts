@@ -3,8 +3,8 @@ import { discardError } from '../base/trace.js'
 import type { EtcdAlarm } from '../client/etcd-status.js'
 import { problemError } from '../model/problem.js'
 import type { EtcdAccess, MemberClient } from './access.js'
-import { type DefragmentResult, defragment } from './defragment.js'
-import { observeVoters, requireMemberList, type Voter } from './members.js'
+import { type DefragmentResult, defragment, findNextToDefragment } from './defragment.js'
+import { type MemberList, observeVoters, requireMemberList, type Voter } from './members.js'
 import { storeDeadlineMs } from './whole-store.js'
 
 /** Allows extra time, because a compaction pauses after each thousand revisions that it deletes. */
@@ -34,6 +34,20 @@ const compactHistory = async (client: MemberClient): Promise<void> => {
   })
 }
 
+const needsCompaction = async (access: EtcdAccess, list: MemberList): Promise<boolean> => {
+  const hasAlarm = (await listNoSpaceAlarms(list.client)).length > 0
+  return hasAlarm || (await observeVoters(access, list)).some(isNearlyFull)
+}
+
+/** Throws what `reclaimSpace` would throw before its first change. */
+export const requireReclaimable = async (
+  access: EtcdAccess,
+  { always = false } = {},
+): Promise<void> => {
+  const list = await requireMemberList(access)
+  if (!(await needsCompaction(access, list))) await findNextToDefragment(access, always)
+}
+
 /**
  * Returns unused space in the etcd databases to the disk.
  *
@@ -49,9 +63,7 @@ export const reclaimSpace = async (
   const list = await requireMemberList(access)
   const { client } = list
 
-  const hasAlarm = (await listNoSpaceAlarms(client)).length > 0
-  const needsCompaction = hasAlarm || (await observeVoters(access, list)).some(isNearlyFull)
-  if (!needsCompaction) return defragment(access, { always })
+  if (!(await needsCompaction(access, list))) return defragment(access, { always })
 
   await compactHistory(client)
   const results = await defragment(access, { always: true })

@@ -52,6 +52,8 @@ export interface Lab {
    * tool that cannot be installed. To be called before long work.
    */
   requireHost(emit?: Emit): Promise<void>
+  /** The part of `requireHost` that installs no packages and loads no modules. */
+  requireResources(): Promise<void>
   /**
    * Sets up kernel limits, the network, SSH keys and the relay. Unless `pulls` is false, also
    * starts the registry mirror. Boots nothing. Throws the problems of `requireHost`.
@@ -179,7 +181,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     await startContainer(paths, cluster.name, name, weight)
   }
 
-  const requireHost = async (emit: Emit = () => undefined): Promise<void> => {
+  const requireResources = async (): Promise<void> => {
     if (cluster.network.zoneSubnets) throw problemError('lab-has-one-subnet', {})
 
     requireRoot()
@@ -197,6 +199,10 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       cluster.machines.map((machine) => isRunning(paths, machine.name)),
     )
     await requireMemory(cluster.machines.filter((_, i) => !running[i]))
+  }
+
+  const requireHost = async (emit: Emit = () => undefined): Promise<void> => {
+    await requireResources()
     await ensureHostPackages(emit, 'lab')
     await requireModules(cluster)
   }
@@ -234,6 +240,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       },
     },
     requireHost,
+    requireResources,
     prepare,
     isRunning: (machine) => isRunning(paths, machine),
     boot: async (name, image, signal) => {

@@ -29,16 +29,7 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
   const trashDir = join(dirname(paths.dir), `.removed-${cluster}`)
   if (!mayExist(paths.dir) && !mayExist(trashDir)) return []
 
-  requireRoot()
-  const hostedLabs = await listHostedLabs(cluster, stateRoot)
-  const [first] = hostedLabs
-  if (first !== undefined) {
-    throw problemError('lab-has-hosted-clusters', {
-      cluster,
-      first,
-      guests: hostedLabs.join(', '),
-    })
-  }
+  await requireRemovable(cluster, stateRoot)
 
   // Remains of a removal that was killed near its end.
   await rm(trashDir, { recursive: true, force: true })
@@ -68,6 +59,17 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
   return machines
 }
 
+/** Throws root-required and lab-has-hosted-clusters. Changes nothing. */
+export const requireRemovable = async (cluster: string, stateRoot: string): Promise<void> => {
+  requireRoot()
+
+  const hostedLabs = await listHostedLabs(cluster, stateRoot)
+  const [first] = hostedLabs
+  if (first === undefined) return
+
+  throw problemError('lab-has-hosted-clusters', { cluster, first, guests: hostedLabs.join(', ') })
+}
+
 const toRemovalError = (cluster: string, part: string, error: unknown): ProblemError =>
   error instanceof ProblemError && error.problem.code === problemCodes['machine-not-stopping']
     ? error
@@ -78,7 +80,7 @@ const toRemovalError = (cluster: string, part: string, error: unknown): ProblemE
       )
 
 /** Also true if permission is denied, because there may be a lab. */
-const mayExist = (dir: string): boolean => {
+export const mayExist = (dir: string): boolean => {
   try {
     return lstatSync(dir).isDirectory()
   } catch (error) {

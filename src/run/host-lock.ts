@@ -42,6 +42,9 @@ export interface HostLockOptions {
 /** Exit status of guest/machine/operator-lock.sh when another operator holds the lock. */
 const lockedExitCode = 73
 
+const defaultPath = '/run/quorate/operator'
+const defaultStaleMs = 90_000
+
 type LockResponse = PromiseSettledResult<CommandResult>
 
 interface LockRefresher {
@@ -93,8 +96,8 @@ export const takeHostLock = async (
 ): Promise<HostLock> => {
   const {
     verb: command,
-    path = '/run/quorate/operator',
-    staleMs = 90_000,
+    path = defaultPath,
+    staleMs = defaultStaleMs,
     computer = randomBytes(8).toString('hex'),
   } = options
 
@@ -153,6 +156,27 @@ export const takeHostLock = async (
       await runAction('release')
     },
   }
+}
+
+/** Throws cluster-locked if `takeHostLock` would. Changes nothing on the hosts. */
+export const requireFreeHostLock = async (
+  hosts: readonly Machine[],
+  { computer, path = defaultPath }: { computer: string; path?: string },
+): Promise<void> => {
+  const script = guestScript('machine/operator-lock.sh', {
+    action: 'check',
+    path,
+    computer,
+    stale_seconds: defaultStaleMs / 1000,
+  })
+
+  // The timeout includes the login.
+  const responses = await Promise.allSettled(
+    hosts.map((host) => host.sh(script, { stdin: '\n', timeoutMs: 30_000, allowFailure: true })),
+  )
+
+  const owner = findOtherOwner(responses)
+  if (owner !== undefined) throw buildLockedError(parseLockOwner(owner), new Date())
 }
 
 const isAcquired = (response: LockResponse): boolean =>

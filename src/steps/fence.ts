@@ -54,6 +54,22 @@ export const findFenceBlockers = async (
   return [problem('fenced-machine-runs', { sign }, { machine })]
 }
 
+/** Throws node-not-registered, fenced-machine-runs and etcd-quorum-at-risk. Changes nothing. */
+export const requireFenceable = async (
+  ctx: FenceContext,
+  machine: string,
+  power?: FencePowerControl,
+): Promise<void> => {
+  const [blocker] = await findFenceBlockers(ctx, machine, power)
+  if (blocker) throw new ProblemError(blocker)
+  if (!(await power?.isRunning(machine))) return
+
+  // Its etcd member may still vote, so the others must have a quorum without it.
+  if (getMachineByName(ctx.cluster.machines, machine).roles.includes('etcd')) {
+    await requireQuorumWithoutMember(ctx, machine, { returns: false })
+  }
+}
+
 /**
  * Fences a failed machine: releases the pods and volumes of its node. A lab machine is powered off
  * first. Throws fenced-machine-runs and fence-not-released.
@@ -63,15 +79,9 @@ export const fence = async (
   machine: string,
   power?: FencePowerControl,
 ): Promise<ReleasedWorkloads> => {
-  const [blocker] = await findFenceBlockers(ctx, machine, power)
-  if (blocker) throw new ProblemError(blocker)
+  await requireFenceable(ctx, machine, power)
 
   if (power && (await power.isRunning(machine))) {
-    // Its etcd member may still vote, so the others must have a quorum without it.
-    if (getMachineByName(ctx.cluster.machines, machine).roles.includes('etcd')) {
-      await requireQuorumWithoutMember(ctx, machine, { returns: false })
-    }
-
     await power.powerOff(machine)
     ctx.invalidateCache(machine)
     ctx.resetApiClient()
@@ -108,11 +118,14 @@ const listOrphanedPodUids = async (ctx: FenceContext, machine: string): Promise<
 }
 
 /**
- * Removes the taint from a fenced machine that has come back, once its kubelet has stopped the
- * containers of the released pods. Returns false if the machine is not fenced. Throws
- * fenced-machine-not-back.
+ * Waits until a fenced machine has come back, and its kubelet has stopped the containers of the
+ * released pods. Changes nothing. Returns false if the machine is not fenced. Throws
+ * node-not-registered and fenced-machine-not-back.
  */
-export const unfence = async (ctx: FenceContext, machine: string): Promise<boolean> => {
+export const waitForFencedMachine = async (
+  ctx: FenceContext,
+  machine: string,
+): Promise<boolean> => {
   if (!isFenced(await readNode(ctx, machine))) return false
 
   let reason = ''
@@ -141,6 +154,16 @@ export const unfence = async (ctx: FenceContext, machine: string): Promise<boole
       throw problemError('fenced-machine-not-back', { reason }, { machine })
     },
   )
+
+  return true
+}
+
+/**
+ * Removes the taint from a fenced machine once it is back. Returns false if it is not fenced.
+ * Throws the errors of `waitForFencedMachine`.
+ */
+export const unfence = async (ctx: FenceContext, machine: string): Promise<boolean> => {
+  if (!(await waitForFencedMachine(ctx, machine))) return false
 
   await queryApiServer(ctx, (client) => changeTaint(client, machine, fenceTaint, false))
   return true

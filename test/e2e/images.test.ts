@@ -156,7 +156,7 @@ it('loaded images reach every node, also one that was off or joins later', async
   expect(JSON.parse(await ok('up', '-o', 'json')).changes).toEqual([])
 
   expect((await lab.run(['image', 'remove', 'app'], { env })).err).toContain(
-    'default/always, default/exact, default/never',
+    'Pod default/always, Pod default/exact, Pod default/never',
   )
 
   await ok('kubectl', 'delete', 'pods', '--all', '--wait=false')

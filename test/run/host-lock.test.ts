@@ -5,7 +5,11 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { Machine, RunOptions } from '../../src/machine/machine.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { ProblemError } from '../../src/model/problem.js'
-import { type HostLock, takeHostLock as take } from '../../src/run/host-lock.js'
+import {
+  type HostLock,
+  requireFreeHostLock,
+  takeHostLock as take,
+} from '../../src/run/host-lock.js'
 
 let dir: string
 const heldLocks: HostLock[] = []
@@ -47,6 +51,23 @@ const freezeWallClock = () => {
 }
 
 const path = (): string => join(dir, 'run', 'operator')
+
+it('can be checked without a trace, and counts as free if its owner is dead', async () => {
+  const check = (computer: string) => requireFreeHostLock([host('a')], { computer, path: path() })
+  await check('desk')
+  expect(readdirSync(dir)).toEqual([])
+
+  await takeHostLock([host('a')], { verb: 'apply', path: path(), computer: 'laptop' })
+  const owner = readFileSync(path(), 'utf8')
+  await expect(check('desk')).rejects.toMatchObject({
+    problem: { code: 'Q4002', data: { verb: 'apply' } },
+  })
+  await check('laptop')
+
+  utimesSync(path(), 0, 0)
+  await check('desk')
+  expect(readFileSync(path(), 'utf8')).toBe(owner)
+})
 
 it('reports its owner to a second operator, and is free after its release', async () => {
   const lock = await takeHostLock([host('a')], { verb: 'apply', path: path() })

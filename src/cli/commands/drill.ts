@@ -1,4 +1,6 @@
 import type { DrillSelection } from '../../drill/plan-drill.js'
+import { throwIfProblems } from '../../model/problem.js'
+import type { Drilled } from '../../operate/commands/drill.js'
 import { promptForClusterName, yesFlag } from '../ask-name.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { type CommandInput, defineCommand } from '../command.js'
@@ -36,6 +38,7 @@ const listFaults = async (
   const { plan, cluster } = await operations.planFaults(file, parseSelection(input), {
     emit: () => {},
     signal: context.signal,
+    dryRun: context.dryRun,
   })
 
   const listing = {
@@ -84,6 +87,47 @@ const confirmOnHosts = async (
   return lab ? undefined : promptForClusterName(renderDrillWarning(cluster, plan), input, context)
 }
 
+const startDrill = async (
+  file: string | undefined,
+  confirmation: string | undefined,
+  input: CommandInput,
+  context: Context,
+): Promise<Drilled> => {
+  const [{ withProgress }, operations] = await Promise.all([
+    import('../progress/stream.js'),
+    context.load.operations(),
+  ])
+
+  const { output, out, seed, forceUnhealthy, compare } = input.flags
+  return withProgress('drill', context, output, (run) =>
+    operations.drill(file, {
+      ...run,
+      signal: context.signal,
+      select: parseSelection(input),
+      ...parseProbeFlag(input),
+      ...(typeof out === 'string' ? { out } : {}),
+      ...(typeof seed === 'number' ? { seed } : {}),
+      ...(confirmation === undefined ? {} : { confirm: confirmation }),
+      ...(forceUnhealthy ? { force: true } : {}),
+      ...(typeof compare === 'string' ? { compare } : {}),
+    }),
+  )
+}
+
+/** Lists the faults, and then throws the refusals of the drill. */
+const previewDrill = async (
+  file: string | undefined,
+  input: CommandInput,
+  context: Context,
+): Promise<number> => {
+  const { catchDryRun } = await import('../../operate/change/dry-run.js')
+  await listFaults(file, input, context)
+
+  const plan = await catchDryRun(startDrill(file, input.flags.yes?.toString(), input, context))
+  throwIfProblems(plan.refusals ?? [])
+  return 0
+}
+
 export const drill = defineCommand({
   path: 'drill',
   summary: 'Inject faults into a running cluster and measure the outage',
@@ -92,7 +136,7 @@ export const drill = defineCommand({
   arguments: [fileArgument],
   flags: [
     { flags: '--list', about: 'List the faults and the predicted outage of each; inject nothing' },
-    { flags: '--dry-run', about: 'The same as --list' },
+    { flags: '--dry-run', about: 'Like --list, but fail if the drill would be refused' },
     { flags: '--quick', about: 'Only a few faults of each kind; takes some minutes' },
     {
       flags: '--only <faults>',
@@ -146,39 +190,20 @@ export const drill = defineCommand({
   exits: [0, 1, 2, 4, 5, 130],
   run: async (input, context) => {
     const file = resolveClusterFile(input.args[0], context)
-    if (input.flags.list || context.dryRun) return listFaults(file, input, context)
+    if (input.flags.list) return listFaults(file, input, context)
+    if (context.dryRun) return previewDrill(file, input, context)
 
-    const [
-      { withProgress },
-      operations,
-      { stdoutStyle },
-      { renderDrillSummary },
-      { getDrillExitStatus },
-    ] = await Promise.all([
-      import('../progress/stream.js'),
-      context.load.operations(),
+    const [{ stdoutStyle }, { renderDrillSummary }, { getDrillExitStatus }] = await Promise.all([
       import('../draw/stdout-style.js'),
       import('../draw/drill-summary.js'),
       import('../../drill/report/verdict.js'),
     ])
 
-    const { output, out, seed, forceUnhealthy, compare } = input.flags
     // The prompt must come before the live view uses the terminal.
     const confirmation = await confirmOnHosts(file, input, context)
-    const result = await withProgress('drill', context, output, (run) =>
-      operations.drill(file, {
-        ...run,
-        signal: context.signal,
-        select: parseSelection(input),
-        ...parseProbeFlag(input),
-        ...(typeof out === 'string' ? { out } : {}),
-        ...(typeof seed === 'number' ? { seed } : {}),
-        ...(confirmation === undefined ? {} : { confirm: confirmation }),
-        ...(forceUnhealthy ? { force: true } : {}),
-        ...(typeof compare === 'string' ? { compare } : {}),
-      }),
-    )
+    const result = await startDrill(file, confirmation, input, context)
 
+    const { output } = input.flags
     if (output !== 'events' && !(await printStructured(result.report, output, context))) {
       const options = {
         wide: output === 'wide',

@@ -1,7 +1,36 @@
-import { dryRunFlag } from '../apply-result.js'
+import { dryRunFlag, printPlan } from '../apply-result.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
+import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
+
+/** Like the real command, fails if an alarm would stay active. */
+const previewDisarm = async (
+  file: string | undefined,
+  output: unknown,
+  context: Context,
+): Promise<number> => {
+  const [{ withProgress }, operations, { catchDryRun }] = await Promise.all([
+    import('../progress/stream.js'),
+    context.load.operations(),
+    import('../../operate/change/dry-run.js'),
+  ])
+
+  const { signal } = context
+  const plan = await withProgress('etcd alarms', context, output, (run) =>
+    catchDryRun(operations.etcdDisarm(file, { ...run, signal })),
+  )
+  const status = await printPlan(plan, output, context)
+  if (status !== 0) return status
+
+  const alarms = await operations.etcdAlarms(file, { emit: () => {}, signal })
+  const remainingAlarms = alarms.filter(({ cause }) => cause !== undefined)
+  for (const { member, alarm, cause } of remainingAlarms) {
+    context.err.write(`${alarm} of ${member} would stay active: ${cause}\n`)
+  }
+
+  return remainingAlarms.length > 0 ? 1 : 0
+}
 
 export const etcdAlarms = defineCommand({
   path: 'etcd alarms',
@@ -33,6 +62,7 @@ export const etcdAlarms = defineCommand({
     const { output } = input.flags
     const disarm = input.flags.disarm === true
     const file = resolveClusterFile(input.args[0], context)
+    if (disarm && context.dryRun) return previewDisarm(file, output, context)
 
     const rows = await withProgress('etcd alarms', context, output, (run) =>
       disarm

@@ -7,7 +7,7 @@ export const imageRemove = defineCommand({
   path: 'image remove',
   summary: 'Delete loaded images from all nodes',
   about:
-    'Refuses to delete an image that a pod uses, because the pod could not start again without a registry.',
+    'Refuses to delete an image that a pod or a pod template needs, because pods could not start without a registry.',
   arguments: [
     {
       name: 'image',
@@ -18,7 +18,7 @@ export const imageRemove = defineCommand({
   ],
   flags: [
     fileFlag,
-    { flags: '--force', about: 'Also delete images that pods use' },
+    { flags: '--force', about: 'Also delete images that pods or workloads need' },
     outputFlag(
       ['text', 'json', 'yaml', 'name', 'events'],
       'The images and the result on each node, or print events as JSON lines',

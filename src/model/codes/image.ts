@@ -84,10 +84,11 @@ deletes other images when it needs their space.`,
   },
   'Q2510 image-in-use': {
     title: 'Image may be in use',
-    message: '{name} was not removed; pods that use it: {users}',
-    remedy: 'change or delete these pods first, or add --force',
+    message: '{name} was not removed; it is needed by: {users}',
+    remedy: 'change or delete these objects first, or add --force',
     explain: `A container keeps running without its image. But it cannot restart or move to another
-node, unless a registry has the image.`,
+node, unless a registry has the image. A workload without pods, such as a CronJob, needs the image
+for its next pod. Finished Jobs and the old ReplicaSets of a Deployment do not count.`,
     exit: 1,
   },
   'Q2511 image-store-damaged': {

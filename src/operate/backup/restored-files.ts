@@ -7,6 +7,7 @@ import { type Problem, problem } from '../../model/problem.js'
 import { flagFiles } from '../../render/backup.js'
 import { keepSecretFile, secretCopyPath } from '../../render/user-files.js'
 import type { Target } from '../access/cluster-target.js'
+import type { ChangeOptions } from '../options.js'
 
 const backupConfigName = `${encryptionFlag}.of-backup`
 
@@ -16,13 +17,23 @@ const readIfPresent = (path: string): Promise<string | undefined> =>
 /**
  * Restores from a backup the secret files of `controlPlane.files` that are missing locally. Returns
  * a refusal if the encryption configuration that the cluster will use cannot decrypt all data in
- * the backup.
+ * the backup. In a dry run, `state` must be a draft.
  */
 export const restoreSecretFiles = async (
   { cluster, state }: Target,
   backupFiles: Readonly<Record<string, string>>,
+  { dryRun }: Pick<ChangeOptions, 'dryRun'> = {},
 ): Promise<Problem[]> => {
   const backupConfig = backupFiles[flagsDir + encryptionFlag]
+
+  /** Returns a hint on where the user finds it. */
+  const saveBackupConfig = async (): Promise<string> => {
+    if (backupConfig === undefined) return 'The backup has no configuration'
+    if (dryRun) return 'Without --dry-run, this message names a copy of that of the backup'
+
+    await keepSecretFile(state.pki, backupConfigName, backupConfig)
+    return `That of the backup is now in ${secretCopyPath(state.pki, backupConfigName)}`
+  }
 
   const validateEncryption = async (
     path: string,
@@ -34,17 +45,11 @@ export const restoreSecretFiles = async (
     )
     if (missingCiphers.length === 0) return []
 
-    if (backupConfig !== undefined) await keepSecretFile(state.pki, backupConfigName, backupConfig)
-    const backupConfigHint =
-      backupConfig === undefined
-        ? 'The backup has no configuration'
-        : `That of the backup is now in ${secretCopyPath(state.pki, backupConfigName)}`
-
     return [
       problem('backup-needs-keys', {
         keys: missingCiphers.map(({ cipher, resource }) => `${cipher} for ${resource}`).join(', '),
         path,
-        where: backupConfigHint,
+        where: await saveBackupConfig(),
       }),
     ]
   }

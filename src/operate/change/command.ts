@@ -61,6 +61,11 @@ export interface Proposal<Options extends CommandOptions = CommandOptions> {
   /** Finds reasons to refuse that are specific to this command. */
   validate?: (context: ChangeContext<Options>) => Promise<Problem[]>
   /**
+   * Runs the checks that `run` makes before its first change, and throws the same problems. A dry
+   * run calls it in place of `run`, so that the real command does not pay for them twice.
+   */
+  checkPreconditions?: (context: ChangeContext<Options>) => Promise<unknown>
+  /**
    * Runs after the work, and warns of differences between the files and the cluster that the
    * command did not apply.
    */

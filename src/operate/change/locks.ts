@@ -3,22 +3,26 @@
 
 import { resolve } from 'node:path'
 import { processLockId } from '../../machine/process-lock.js'
-import { takeHostLock } from '../../run/host-lock.js'
+import { requireFreeHostLock, takeHostLock } from '../../run/host-lock.js'
 import { openJournal } from '../../run/journal.js'
-import { takeLock } from '../../run/lock.js'
+import { requireFreeLock, takeLock } from '../../run/lock.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { logIn } from '../access/log-in.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 import { listCoordinationHosts } from '../state/applied.js'
 import { requireNotObserved } from '../state/observed.js'
 import { getJournalPath, getLockPath, getStateDir, type ProviderName } from '../state/state.js'
-import type { ChangeOutcome, Command } from './command.js'
+import type { ChangeOutcome, Command, Intent } from './command.js'
 import type { HostsLocked } from './context.js'
 
 /** Identifies a cluster for its lock and its journal. */
 export interface ClusterToLock {
   cluster: { name: string; machines?: readonly { name: string }[] }
   state: { providerName: ProviderName }
+}
+
+interface LocalLockOptions extends Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'> {
+  skipsJournal?: boolean | undefined
 }
 
 /**
@@ -36,7 +40,7 @@ const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
 export const withLocalLocks = async <T>(
   commandName: string,
   clusters: readonly [ClusterToLock, ...ClusterToLock[]],
-  { emit, listen, dryRun }: Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'>,
+  { emit, listen, dryRun, skipsJournal }: LocalLockOptions,
   work: () => Promise<T>,
   getOutcome: (result: T) => ChangeOutcome,
 ): Promise<T> => {
@@ -61,11 +65,11 @@ export const withLocalLocks = async <T>(
       await requireNotObserved(getStateDir(cluster.name, state.providerName))
     }
 
-    const journal = await openJournal(getJournalPath(cluster.name, state.providerName), {
-      listen,
-      emit,
-    })
-    resources.unshift({ release: journal.close })
+    if (!skipsJournal) {
+      const path = getJournalPath(cluster.name, state.providerName)
+      const journal = await openJournal(path, { listen, emit })
+      resources.unshift({ release: journal.close })
+    }
 
     const machines = cluster.machines?.map((machine) => machine.name) ?? []
     emit({
@@ -112,10 +116,9 @@ export const withHostsLock = async <T, O extends CommandOptions>(
 
   try {
     const hosts = listCoordinationHosts(cluster).map((host) => lockFleet.machine(host.name))
-    const localLockId = await processLockId(resolve(getLockPath(cluster.name, state.providerName)))
     const lock = await takeHostLock(hosts, {
       verb: commandName,
-      computer: localLockId,
+      computer: await readLocalLockId({ cluster, state }),
       onLost: (reason) => lockLost.abort(reason),
     })
 
@@ -149,12 +152,37 @@ export const includeHostCluster = ({
   return [{ cluster, state }, ...(host ? [{ cluster: host, state }] : [])]
 }
 
+const listClustersToLock = (
+  { kind }: Intent,
+  target: Target,
+): [ClusterToLock, ...ClusterToLock[]] => (kind === 'drill' ? includeHostCluster(target) : [target])
+
+/** Throws cluster-locked if `withLocalLocks` would. Takes no lock. */
+export const requireLocallyUnlocked = async (clusters: readonly ClusterToLock[]): Promise<void> => {
+  for (const { cluster, state } of clusters) {
+    await requireFreeLock(getLockPath(cluster.name, state.providerName), () => new Date())
+  }
+}
+
+/** Throws cluster-locked if `withLocks` would. Takes no lock, so it makes no other command fail. */
+export const requireUnlocked = async (intent: Intent, target: Target): Promise<void> => {
+  const { cluster, provider, fleet } = target
+  await requireLocallyUnlocked(listClustersToLock(intent, target))
+  if (provider.isLocal) return
+
+  const hosts = listCoordinationHosts(cluster).map((host) => fleet.machine(host.name))
+  await requireFreeHostLock(hosts, { computer: await readLocalLockId(target) })
+}
+
+const readLocalLockId = ({ cluster, state }: ClusterToLock): Promise<string> =>
+  processLockId(resolve(getLockPath(cluster.name, state.providerName)))
+
 /** Long, because during an SSH login a host may have to wait for DNS or for its user directory. */
 const loginTimeoutMs = 30_000
 
 /**
  * Holds the local lock and the lock on the hosts for a whole command, so that no other operator can
- * change the cluster between two of its parts.
+ * change the cluster between two of its parts. A dry run that needs the locks gets no journal.
  */
 export const withLocks = <Result, Options extends ChangeOptions>(
   { verb: commandName, intent, getOutcome }: Command<Result, Options>,
@@ -188,8 +216,8 @@ export const withLocks = <Result, Options extends ChangeOptions>(
 
   return withLocalLocks(
     commandName,
-    isDrill ? includeHostCluster(target) : [target],
-    options,
+    listClustersToLock(intent, target),
+    { emit: options.emit, listen: options.listen, skipsJournal: options.dryRun },
     lockHostsAndRun,
     getOutcome,
   )

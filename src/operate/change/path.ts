@@ -1,18 +1,18 @@
 import type { Plan } from '../../model/plan.js'
 import { throwIfProblems } from '../../model/problem.js'
 import type { Target } from '../access/cluster-target.js'
-import type { ChangeOptions, CommandOptions, Permissions } from '../options.js'
+import type { ChangeOptions } from '../options.js'
 import { withDraft } from '../state/draft.js'
 import { requireNotObserved } from '../state/observed.js'
 import { compareWithBaseline, warnOfBaseline } from './baseline-warnings.js'
 import type { Command, Proposal } from './command.js'
 import { requireConfirmedName } from './confirm.js'
 import { withBaseline } from './context.js'
-import { DryRun } from './dry-run.js'
-import { runIdentityGuards, runPlanGuards } from './guards.js'
+import { DryRun, withThrownRefusals } from './dry-run.js'
+import { runIdentityGuards } from './guards.js'
 import { identifyMachines } from './identify.js'
 import { recoverFromLeftoverFaults } from './leftover-faults.js'
-import { withLocks } from './locks.js'
+import { requireUnlocked, withLocks } from './locks.js'
 import { planProposal } from './propose.js'
 
 /**
@@ -28,20 +28,42 @@ export const runChange = async <Result, Options extends ChangeOptions>(
   target: Target,
   options: Options,
 ): Promise<Result> => {
-  const { intent } = command
+  // A dry run needs no confirmation, but rejects a wrong one.
+  const { confirmation } = command.intent
+  if (confirmation && (!options.dryRun || confirmation.typed !== undefined)) {
+    requireConfirmedName(target.cluster.name, confirmation.typed)
+  }
+
   if (options.dryRun) throw new DryRun(await previewChange(command, target, options))
 
-  if (intent.confirmation) requireConfirmedName(target.cluster.name, intent.confirmation.typed)
+  return runUnderLocks(command, target, options)
+}
 
-  return withLocks(command, target, options, async (lockedOptions) => {
+/**
+ * Like `runChange`, for work that only inspects the machines, but needs the locks for its temporary
+ * files. With `dryRun` it still runs, but reverts no faults and writes no journal.
+ */
+export const runInspection = <Result, Options extends ChangeOptions>(
+  command: Omit<Command<Result, Options>, 'getOutcome' | 'takeKeys'>,
+  target: Target,
+  options: Options,
+): Promise<Result> =>
+  runUnderLocks({ ...command, getOutcome: () => ({ changed: 0, checks: [] }) }, target, options)
+
+const runUnderLocks = <Result, Options extends ChangeOptions>(
+  command: Command<Result, Options>,
+  target: Target,
+  options: Options,
+): Promise<Result> =>
+  withLocks(command, target, options, async (lockedOptions) => {
     await command.takeKeys?.(target.state)
-    const identified = await identifyMachines(target, intent)
+    const identified = await identifyMachines(target, command.intent)
     throwIfProblems(runIdentityGuards(identified))
-    await recoverFromLeftoverFaults(identified, target, lockedOptions)
+    if (!options.dryRun) await recoverFromLeftoverFaults(identified, target, lockedOptions)
 
     return withBaseline(identified, target, lockedOptions, async (context) => {
       const plan = await planProposal(command, context, { isPreview: false })
-      throwIfProblems(runPlanGuards(context.baseline, plan, options))
+      throwIfProblems(plan.refusals)
       warnOfBaseline(context, plan)
 
       const result = await command.run(context, context.baseline.served ? plan : undefined)
@@ -50,13 +72,13 @@ export const runChange = async <Result, Options extends ChangeOptions>(
       return result
     })
   })
-}
 
 /**
  * Follows the same path as far as the guards, for `plan` and --dry-run. Takes no lock and changes
- * nothing. The plan lists what `runChange` would refuse.
+ * nothing. The plan lists what `runChange` would refuse. With `dryRun`, it also checks that the
+ * command could start now: the locks are free, and its preconditions hold.
  */
-export const previewChange = async <Options extends CommandOptions & Permissions>(
+export const previewChange = async <Options extends Omit<ChangeOptions, 'listen'>>(
   command: Proposal<Options>,
   target: Target,
   options: Options,
@@ -68,12 +90,16 @@ export const previewChange = async <Options extends CommandOptions & Permissions
     const unlockedOptions = { ...options, requireLock: () => {} }
     return withBaseline(identified, draftTarget, unlockedOptions, async (context) => {
       const plan = await planProposal(command, context, { isPreview: true })
-      return { ...plan, refusals: runPlanGuards(context.baseline, plan, options) }
+      if (!options.dryRun || plan.refusals.length > 0) return plan
+
+      return withThrownRefusals(plan, async () => command.checkPreconditions?.(context))
     })
   }
 
   try {
     if (command.intent.kind !== 'drill') await requireNotObserved(target.state)
+    if (options.dryRun) await requireUnlocked(command.intent, target)
+
     return await withDraft(target.state, async (draft) => {
       if (command.takeKeys) await draft.edit(command.takeKeys)
       return previewTarget({ ...target, state: draft.state })

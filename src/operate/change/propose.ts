@@ -1,22 +1,54 @@
+import { isDeepStrictEqual } from 'node:util'
+import { discardError } from '../../base/trace.js'
 import type { Plan } from '../../model/plan.js'
-import type { CommandOptions } from '../options.js'
+import type { Problem } from '../../model/problem.js'
+import type { CommandOptions, Permissions } from '../options.js'
 import type { Proposal } from './command.js'
 import type { ChangeContext } from './context.js'
+import { runPlanGuards } from './guards.js'
+
+/** A plan with all reasons to refuse it: those of the guards, and the command's own. */
+type GuardedPlan = Plan & { refusals: Problem[] }
 
 /**
- * Validates and plans a command. Validation problems become the plan's refusals. Nobody depends on
- * a cluster that has never been in service, so its steps are planned only for a preview.
+ * Validates and plans a command, and runs the guards. Only a preview gets steps if the validation
+ * fails, or if the cluster has never been in service, so that nobody depends on it.
  */
-export const planProposal = async <Options extends CommandOptions>(
+export const planProposal = async <Options extends CommandOptions & Permissions>(
   { plan, validate }: Proposal<Options>,
   context: ChangeContext<Options>,
   { isPreview }: { isPreview: boolean },
-): Promise<Plan> => {
-  const { cluster, served: isInService } = context.baseline
-  const refusals = (await validate?.(context)) ?? []
+): Promise<GuardedPlan> => {
+  const { baseline, options } = context
+  const problems = (await validate?.(context)) ?? []
 
-  const needsSteps = isPreview || (isInService && refusals.length === 0)
-  if (plan && needsSteps) return { ...(await plan(context)), refusals }
+  const guard = (unguardedPlan: Plan): GuardedPlan => ({
+    ...unguardedPlan,
+    refusals: runPlanGuards(baseline, { ...unguardedPlan, refusals: problems }, options),
+  })
 
-  return { v: 1, cluster: cluster.name, stages: [], steps: [], batches: [], refusals }
+  if (plan && baseline.served && problems.length === 0) return guard(await plan(context))
+
+  const cluster = baseline.cluster.name
+  const emptyPlan = guard({ v: 1, cluster, stages: [], steps: [], batches: [] })
+  if (!plan || !isPreview) return emptyPlan
+
+  // The real command ends with the refusals found so far, so nothing in the steps may hide them.
+  try {
+    return withRefusalsFirst(guard(await plan(context)), emptyPlan.refusals)
+  } catch (error) {
+    if (emptyPlan.refusals.length === 0 || options.signal.aborted) throw error
+
+    discardError(error)
+    return emptyPlan
+  }
+}
+
+/** The first refusal decides the exit status. */
+const withRefusalsFirst = (plan: GuardedPlan, first: readonly Problem[]): GuardedPlan => {
+  const others = plan.refusals.filter(
+    (refusal) => !first.some((other) => isDeepStrictEqual(refusal, other)),
+  )
+
+  return { ...plan, refusals: [...first, ...others] }
 }

@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs'
 import { removeHosted } from '../../features/hosted/operate/remove.js'
 import { labPaths } from '../../lab/paths.js'
-import { listLabMachines, removeLab } from '../../lab/remove.js'
+import { listLabMachines, mayExist, removeLab, requireRemovable } from '../../lab/remove.js'
 import type { Emit } from '../../model/event.js'
+import type { Plan } from '../../model/plan.js'
 import { isPath } from '../access/find-target.js'
 import { loadClusterOrDefault } from '../access/load.js'
-import { DryRun } from '../change/dry-run.js'
+import { DryRun, withThrownRefusals } from '../change/dry-run.js'
 import { type ListedStep, planListedSteps } from '../change/listed-steps.js'
-import { withLocalLocks } from '../change/locks.js'
+import { requireLocallyUnlocked, withLocalLocks } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
 import { getStateRoot } from '../state/state.js'
 
@@ -22,10 +23,11 @@ export const down = async (
 ): Promise<{ removed: string[]; ms: number }> => {
   const startedMs = performance.now()
   const name = await resolveLabName(fileOrName, options.emit)
+  const lab = { cluster: { name }, state: { providerName: 'lab' as const } }
+
   if (options.dryRun) {
-    throw new DryRun(
-      planListedSteps(name, 'Machines on this computer', await listRemovalSteps(name)),
-    )
+    await requireLocallyUnlocked([lab])
+    throw new DryRun(await planRemoval(name))
   }
 
   const remove = async (): Promise<string[]> => {
@@ -35,7 +37,6 @@ export const down = async (
     return removeLab(name, getStateRoot())
   }
 
-  const lab = { cluster: { name }, state: { providerName: 'lab' as const } }
   const removed = await withLocalLocks('down', [lab], options, remove, (machines) => ({
     ok: true,
     changed: machines.length,
@@ -45,6 +46,13 @@ export const down = async (
 }
 
 const labExists = (name: string): boolean => existsSync(labPaths(getStateRoot(), name).dir)
+
+const planRemoval = async (name: string): Promise<Plan> => {
+  const plan = planListedSteps(name, 'Machines on this computer', await listRemovalSteps(name))
+  if (!mayExist(labPaths(getStateRoot(), name).dir)) return plan
+
+  return withThrownRefusals(plan, () => requireRemovable(name, getStateRoot()))
+}
 
 const listRemovalSteps = async (labName: string): Promise<ListedStep[]> => {
   const machines = await listLabMachines(labPaths(getStateRoot(), labName))

@@ -1,9 +1,9 @@
-import { uncordon } from '../../drain/cordon.js'
+import { readNode, uncordon } from '../../drain/cordon.js'
 import type { DrainOptions, DrainResult } from '../../drain/drain.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { rebalanceAfterUncordon } from '../../steps/coredns/rebalance.js'
 import { drainOnRequest } from '../../steps/drain.js'
-import { unfence } from '../../steps/fence.js'
+import { unfence, waitForFencedMachine } from '../../steps/fence.js'
 import type { StepStatus } from '../../steps/step.js'
 import { findMaintenanceTarget } from '../access/find-target.js'
 import type { ChangeContext } from '../change/context.js'
@@ -50,6 +50,7 @@ export const drainMachine = async (
   const command = createSingleStepCommand(step, {
     verb: 'machine drain',
     intent: { kind: 'maintenance', machines: [name] },
+    checkPreconditions: async ({ session }) => readNode((await session()).ctx, name),
     run,
     getOutcome: ({ evicted }) => ({ changed: evicted.length }),
   })
@@ -83,6 +84,7 @@ export const uncordonMachine = async (
   const command = createSingleStepCommand(step, {
     verb: 'machine uncordon',
     intent: { kind: 'operation', machines: [name] },
+    checkPreconditions: async ({ session }) => waitForFencedMachine((await session()).ctx, name),
     run,
     getOutcome: (changed) => ({ changed: Number(changed) }),
   })

@@ -6,7 +6,7 @@ import { createTarget, type Target } from '../access/cluster-target.js'
 import { withSession } from '../access/find-target.js'
 import { logIn } from '../access/log-in.js'
 import { getObserveOptions } from '../change/check-steps.js'
-import type { CommandOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions } from '../options.js'
 import { rediscover } from './observe.js'
 
 /** These must pass first: discovery treats a machine or component that is down as nonexistent. */
@@ -27,7 +27,7 @@ const presenceChecks = [
  */
 export const discoverForDrill = async (
   target: Target,
-  options: CommandOptions,
+  options: CommandOptions & Pick<ChangeOptions, 'dryRun'>,
 ): Promise<{ target: Target; now: HostsState }> => {
   if (!target.cluster.observed) return { target, now: {} }
 

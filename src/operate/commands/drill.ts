@@ -6,7 +6,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
-import { type DrillResult, runDrill } from '../../drill/drill.js'
+import { type DrillResult, requireReadyForDrill, runDrill } from '../../drill/drill.js'
 import { type EvaluatedRun, evaluateRun } from '../../drill/evaluate-run.js'
 import { buildDrillScope, type ClusterAccess, type DrillScope } from '../../drill/faults/scope.js'
 import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
@@ -29,8 +29,14 @@ import type { ChangeOutcome } from '../change/command.js'
 import type { ChangeContext } from '../change/context.js'
 import { DryRun } from '../change/dry-run.js'
 import { planListedSteps } from '../change/listed-steps.js'
-import { includeHostCluster, withHostsLock, withLocalLocks } from '../change/locks.js'
+import {
+  includeHostCluster,
+  requireLocallyUnlocked,
+  withHostsLock,
+  withLocalLocks,
+} from '../change/locks.js'
 import { runChange } from '../change/path.js'
+import { requireProbedApplications } from '../change/probed-applications.js'
 import type { ChangeOptions, CommandOptions, ProbeOptions } from '../options.js'
 import { getDrillsDir, getStateDir } from '../state/state.js'
 import { discoverForDrill } from './drill-discovery.js'
@@ -103,7 +109,10 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const { cluster, provider } = target
   const scope = getTargetScope(target)
 
-  requireConfirmation(provider.isLocal, cluster.name, options.confirm)
+  if (!options.dryRun || options.confirm !== undefined) {
+    requireConfirmation(provider.isLocal, cluster.name, options.confirm)
+  }
+
   const comparisonRun =
     options.compare === undefined ? undefined : await readComparisonRun(options.compare, now)
   const directory = resolve(options.out ?? getNewRunDirectory(target))
@@ -120,6 +129,7 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
 
     try {
       await requireUnusedDirectory(directory)
+      await mkdir(directory, { recursive: true, mode: 0o700 })
 
       const environment = await buildDrillEnvironment(session, provider, scope, options.probes)
       const result = await runDrill(environment, {
@@ -141,13 +151,26 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
     }
   }
 
+  const checkPreconditions = async (context: ChangeContext): Promise<void> => {
+    try {
+      await requireUnusedDirectory(directory)
+
+      const session = await context.session()
+      const environment = await buildDrillEnvironment(session, provider, scope, options.probes)
+      await requireReadyForDrill(environment, options)
+      await requireProbedApplications(context, options)
+    } finally {
+      await scope.fleet.close()
+    }
+  }
+
   const getOutcome = ({ complete, problem }: Drilled): ChangeOutcome => ({
     ok: complete && !problem,
     changed: 0,
   })
 
   const intent = { kind: 'drill', force: options.force === true } as const
-  return runChange({ verb: 'drill', intent, run, getOutcome }, target, options)
+  return runChange({ verb: 'drill', intent, checkPreconditions, run, getOutcome }, target, options)
 }
 
 const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => ({
@@ -167,7 +190,6 @@ const getTargetScope = (target: Target): DrillScope => {
 
 /** Refuses a directory that already has a run, because both would be evaluated as one. */
 const requireUnusedDirectory = async (directory: string): Promise<void> => {
-  await mkdir(directory, { recursive: true, mode: 0o700 })
   const existingRun = await readFile(join(directory, 'run.json'), 'utf8').catch(
     fallBackTo(undefined),
   )
@@ -176,7 +198,7 @@ const requireUnusedDirectory = async (directory: string): Promise<void> => {
 
 /**
  * Lists the faults that a drill would inject. Rediscovers an observed cluster, and the next drill
- * uses that result.
+ * uses that result, unless this is a dry run.
  */
 export const planFaults = async (
   file: string | undefined,
@@ -184,11 +206,13 @@ export const planFaults = async (
   {
     emit,
     signal = new AbortController().signal,
-  }: Pick<CommandOptions, 'emit'> & Partial<CommandOptions>,
+    dryRun,
+  }: Pick<CommandOptions, 'emit'> & Partial<ChangeOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
   const { target, now: hostState } = await discoverForDrill(await findRunningTarget(file, emit), {
     emit,
     signal,
+    dryRun,
   })
   const { cluster } = getTargetScope(target)
   const { isLocal } = target.provider
@@ -254,9 +278,11 @@ export const heal = async (
     title: 'faults and namespaces that a drill has left are removed, if there are any',
   }
 
-  if (options.dryRun) throw new DryRun(planListedSteps(target.cluster.name, 'quorate heal', [step]))
-
   const scope = getTargetScope(target)
+  if (options.dryRun) {
+    await requireLocallyUnlocked(includeHostCluster(target))
+    throw new DryRun(planListedSteps(target.cluster.name, 'quorate heal', [step]))
+  }
 
   const cleanUp = async (): Promise<UndoneFault[]> => {
     const revertedFaults = await undoOpenFaults(scope).finally(() => scope.fleet.close())

@@ -10,11 +10,11 @@ import { transferEtcdLeadership } from '../../etcd/leader.js'
 import {
   findMachineMember,
   findStaleMembers,
-  type MemberList,
   queryMember,
   readMemberList,
+  requireMemberList,
 } from '../../etcd/members.js'
-import { reclaimSpace } from '../../etcd/reclaim.js'
+import { reclaimSpace, requireReclaimable } from '../../etcd/reclaim.js'
 import { type SavedSnapshot, saveSnapshot } from '../../etcd/snapshot.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { EtcdMemberFacts } from '../../model/observed.js'
@@ -53,12 +53,6 @@ export interface MemberEntry {
   inFile: boolean
   peerUrls: string[]
   clientUrls: string[]
-}
-
-const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
-  const list = await readMemberList(access)
-  if (!list) throw problemError('etcd-quorum-missing', {})
-  return list
 }
 
 /** A member that has never started has no name, so its peer URL or ID is shown. */
@@ -150,18 +144,25 @@ export const etcdStatus = (
     )
   })
 
+interface MemberChange<T> {
+  /** Throws what `work` would throw before its first change. */
+  check: (access: EtcdAccess) => Promise<unknown>
+  work: (access: EtcdAccess) => Promise<T>
+  countChanges: (result: T) => number
+}
+
 /** Changes etcd members while the cluster is locked for other changes. */
 const changeMembers = async <T>(
   { verb, ...step }: ListedStep & { verb: string },
   file: string | undefined,
   options: ChangeOptions,
-  work: (access: EtcdAccess) => Promise<T>,
-  countChanges: (result: T) => number,
+  { check, work, countChanges }: MemberChange<T>,
 ): Promise<T> => {
   const target = await findMaintenanceTarget(file, options.emit)
   const command = createSingleStepCommand(step, {
     verb,
     intent: { kind: 'operation' },
+    checkPreconditions: async ({ session }) => check(requireEtcdAccess(await session())),
     run: async ({ session }) => work(requireEtcdAccess(await session())),
     getOutcome: (result: T): ChangeOutcome => ({ changed: countChanges(result) }),
   })
@@ -178,8 +179,11 @@ export const etcdDisarm = (
     { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are disarmed' },
     file,
     options,
-    (access) => inspectAlarms(access, { disarm: true }),
-    (alarms) => alarms.filter(({ ended }) => ended).length,
+    {
+      check: requireMemberList,
+      work: (access) => inspectAlarms(access, { disarm: true }),
+      countChanges: (alarms) => alarms.filter(({ ended }) => ended).length,
+    },
   )
 
 /**
@@ -198,9 +202,25 @@ export const etcdDefrag = (
     },
     file,
     options,
-    (access) => reclaimSpace(access, { always: options.always ?? false }),
-    (members) => members.length,
+    {
+      check: (access) => requireReclaimable(access, options),
+      work: (access) => reclaimSpace(access, options),
+      countChanges: (members) => members.length,
+    },
   )
+
+const requireMember = async (access: EtcdAccess, machine: string): Promise<EtcdMemberFacts> => {
+  const spec = getMachineByName(access.cluster.machines, machine)
+  const { members } = await requireMemberList(access)
+  const member = findMachineMember(members, spec)
+  if (member) return member
+
+  throw problemError('invalid-usage', {
+    command: 'etcd move-leader',
+    what: `${machine} is not an etcd member`,
+    remedy: `name one of the members: ${members.map(getMemberName).join(', ')}`,
+  })
+}
 
 /** Moves the leader away from a machine, before work on that machine. */
 export const etcdMoveLeader = (
@@ -218,15 +238,11 @@ export const etcdMoveLeader = (
     },
     file,
     options,
-    async (access) => {
-      const spec = getMachineByName(access.cluster.machines, machine)
-      const list = await readMemberList(access)
-      const member = findMachineMember(list?.members ?? [], spec)
-      if (!member) throw problemError('etcd-quorum-missing', {})
-
-      await transferEtcdLeadership(access, member)
+    {
+      check: (access) => requireMember(access, machine),
+      work: async (access) => transferEtcdLeadership(access, await requireMember(access, machine)),
+      countChanges: () => 1,
     },
-    () => 1,
   )
 
 /** Saves an etcd snapshot from a healthy follower to a local file. */

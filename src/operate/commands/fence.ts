@@ -3,7 +3,7 @@
 
 import type { ReleasedWorkloads } from '../../drain/fence.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
-import { fence } from '../../steps/fence.js'
+import { fence, requireFenceable } from '../../steps/fence.js'
 import { findMaintenanceTarget } from '../access/find-target.js'
 import type { ChangeContext } from '../change/context.js'
 import { createSingleStepCommand } from '../change/listed-steps.js'
@@ -52,6 +52,8 @@ export const fenceMachine = async (
   const command = createSingleStepCommand(step, {
     verb: 'machine fence',
     intent,
+    checkPreconditions: async ({ session }) =>
+      requireFenceable((await session()).ctx, name, provider.power),
     run,
     getOutcome: () => ({ changed: 1, checks: [] }),
   })

@@ -6,8 +6,8 @@ import { groupBy } from '../../base/group-by.js'
 import { fallBackTo } from '../../base/trace.js'
 import { readPins } from '../../bundle/pins.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
-import { isPodTerminating, type Pod, podName } from '../../drain/pods.js'
 import { withScratchDirectory } from '../../image/blobs.js'
+import { imageCacheDirectory } from '../../image/cache.js'
 import {
   addLoadedImages,
   type LoadedImage,
@@ -17,24 +17,32 @@ import {
 } from '../../image/loaded.js'
 import { defaultPlatform } from '../../image/manifest.js'
 import { reconcileNodeImages } from '../../image/on-node.js'
-import { nameByDigest, normalizeImageName } from '../../image/reference.js'
+import { normalizeImageName } from '../../image/reference.js'
 import { readImagesForPlatforms } from '../../image/sources.js'
 import { queryArchitecture } from '../../machine/architecture.js'
 import { type MachineSpec, nodes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
-import { type Problem, ProblemError, problem, problemError } from '../../model/problem.js'
+import {
+  type Problem,
+  ProblemError,
+  problem,
+  problemError,
+  throwIfProblems,
+} from '../../model/problem.js'
 import { asProblem } from '../../run/runner.js'
 import { buildImageStoreAccess } from '../../steps/loaded-images.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { findRunningTarget, withSession } from '../access/find-target.js'
 import { requireRunning } from '../access/require-running.js'
 import type { ChangeOutcome } from '../change/command.js'
-import { DryRun } from '../change/dry-run.js'
+import { DryRun, withThrownRefusals } from '../change/dry-run.js'
 import { planListedSteps } from '../change/listed-steps.js'
-import { withLocalLocks } from '../change/locks.js'
+import { requireLocallyUnlocked, withLocalLocks } from '../change/locks.js'
 import { runChange } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
+import { requireNotObserved } from '../state/observed.js'
 import { getStateRoot } from '../state/state.js'
+import { validateImagesUnused } from './image-users.js'
 import { findBuiltTarget, withoutParts } from './images.js'
 
 export interface ImageChange {
@@ -52,7 +60,7 @@ export interface LoadOptions extends ChangeOptions {
 }
 
 export interface RemoveOptions extends ChangeOptions {
-  /** Also remove images that pods use. */
+  /** Also remove images that pods or workloads need. */
   force?: boolean | undefined
 }
 
@@ -153,7 +161,10 @@ const reconcileNodes = async (
   return results
 }
 
-/** Changes the local image list and then the nodes, under the cluster lock. */
+/**
+ * Changes the local image list and then the nodes, under the cluster lock. A dry run calls
+ * `changeList` too, which must then stop before it writes the list.
+ */
 const changeImages = async (
   commandName: string,
   target: Target,
@@ -197,6 +208,7 @@ const changeImages = async (
         verb: commandName,
         intent: { kind: 'operation' },
         plan: async () => plan,
+        checkPreconditions: (context) => changeList(runningTarget, context.options),
         run: (context) => work(context.options),
         getOutcome,
       },
@@ -206,7 +218,11 @@ const changeImages = async (
   }
 
   // Without a cluster, only the list on this computer changes.
-  if (options.dryRun) throw new DryRun(plan)
+  if (options.dryRun) {
+    await requireLocallyUnlocked([target])
+    await requireNotObserved(target.state)
+    throw new DryRun(await withThrownRefusals(plan, () => changeList(undefined, options)))
+  }
 
   return withLocalLocks(commandName, [target], options, () => work(options), getOutcome)
 }
@@ -331,61 +347,24 @@ export const loadImages = async (
   }
 
   const directory = target.state.images
+
+  // The scratch directory is outside the cluster's state directory, so that an unreadable source
+  // does not create the latter. A dry run moves nothing there, so it can use another disk.
+  const scratchRoot = options.dryRun ? imageCacheDirectory() : join(getStateRoot(), 'loading')
+
   return changeImages('image load', target, options, (_, { emit, signal }) =>
-    // The scratch directory is outside the cluster's state directory, so that an unreadable source
-    // does not create the latter.
-    withScratchDirectory(join(getStateRoot(), 'loading'), async (scratchDir) => {
+    withScratchDirectory(scratchRoot, async (scratchDir) => {
+      // Throws for a damaged list before the sources are read.
+      await readLoadedImages(directory)
+
       const platforms = await listNodePlatforms(target)
       const images = await readSources(sources, scratchDir, platforms, { name, emit, signal })
+      const userImages = await withoutSystemImages(images, emit)
 
-      return addLoadedImages(directory, scratchDir, await withoutSystemImages(images, emit))
+      return options.dryRun ? [] : addLoadedImages(directory, scratchDir, userImages)
     }),
   )
 }
-
-interface PodWithImages extends Pod {
-  spec?: Pod['spec'] & Partial<Record<'containers' | 'initContainers', { image: string }[]>>
-}
-
-const usesImage = (pod: PodWithImages, { name, digest }: LoadedImage): boolean => {
-  const references = [name, nameByDigest(name, digest)]
-  const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
-
-  return containers.some(({ image }) => references.includes(normalizeImageName(image) ?? ''))
-}
-
-/** Throws image-in-use if pods use an image: without a registry, they could not restart. */
-const requireUnused = (
-  runningTarget: Target,
-  images: readonly LoadedImage[],
-  options: ChangeOptions,
-): Promise<void> =>
-  withSession(
-    createTarget(runningTarget.cluster, runningTarget.state.providerName),
-    options,
-    async ({ ctx }) => {
-      const api = await ctx.api(5000)
-      if (!api) {
-        throw problemError('image-in-use', {
-          name: images.map(({ name }) => name).join(', '),
-          users: 'unknown, because no API server responds',
-        })
-      }
-
-      const { items } = await api.list<PodWithImages>('/api/v1/pods', {
-        fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
-      })
-
-      for (const image of images) {
-        const pods = items.filter((pod) => !isPodTerminating(pod) && usesImage(pod, image))
-        if (pods.length === 0) continue
-
-        const firstPods = pods.slice(0, 3).map(podName).join(', ')
-        const suffix = pods.length > 3 ? ` and ${pods.length - 3} more` : ''
-        throw problemError('image-in-use', { name: image.name, users: `${firstPods}${suffix}` })
-      }
-    },
-  )
 
 /**
  * Deletes loaded images from the nodes and from this computer. Throws image-not-loaded,
@@ -414,9 +393,15 @@ export const removeImages = async (
 
     const imagesToRemove = images.filter(({ name }) => names.includes(name))
     if (runningTarget && imagesToRemove.length > 0 && !options.force) {
-      await requireUnused(runningTarget, imagesToRemove, lockedOptions)
+      const remainingImages = images.filter((image) => !imagesToRemove.includes(image))
+      const apiTarget = createTarget(runningTarget.cluster, runningTarget.state.providerName)
+      const refusals = await withSession(apiTarget, lockedOptions, ({ ctx }) =>
+        validateImagesUnused(ctx, imagesToRemove, remainingImages),
+      )
+      throwIfProblems(refusals)
     }
-    await removeLoadedImages(directory, names)
+
+    if (!options.dryRun) await removeLoadedImages(directory, names)
     return imagesToRemove
   })
 }

@@ -268,7 +268,10 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
  * Discovers an observed cluster again, with the logins that have worked, and stores it. Returns any
  * other target as it is. Takes no lock. Throws the problems of `observe`.
  */
-export const rediscover = async (target: Target, options: CommandOptions): Promise<Target> => {
+export const rediscover = async (
+  target: Target,
+  options: CommandOptions & Pick<ChangeOptions, 'dryRun'>,
+): Promise<Target> => {
   const { state } = target
   const previous = target.cluster.observed && (await readObserved(state))
   if (!previous) return target
@@ -286,7 +289,7 @@ export const rediscover = async (target: Target, options: CommandOptions): Promi
 
   warnOfUnreachableHosts(discovery, options)
   const cluster = buildObservedCluster(discovery, name, observed.named)
-  await saveObservedCluster(state, { cluster, credentials })
+  if (!options.dryRun) await saveObservedCluster(state, { cluster, credentials })
   await target.fleet.close()
 
   return createTarget(cluster, state.providerName)

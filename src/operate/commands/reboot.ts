@@ -27,6 +27,7 @@ import { planTree, runTree, type StepTree } from '../change/engine.js'
 import { createFailFastFleet } from '../change/fail-fast.js'
 import { runMeasured } from '../change/measured-change.js'
 import { runChange } from '../change/path.js'
+import { requireProbedApplications } from '../change/probed-applications.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../options.js'
 import {
   collectBootIds,
@@ -259,7 +260,13 @@ export const rebootMachines = async (
   })
 
   const result = await runChange(
-    { ...proposal, verb: 'machine reboot', run, getOutcome },
+    {
+      ...proposal,
+      verb: 'machine reboot',
+      checkPreconditions: (context) => requireProbedApplications(context, request),
+      run,
+      getOutcome,
+    },
     proposal.target,
     withForcePermissions(options, request),
   )

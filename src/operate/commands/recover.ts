@@ -29,7 +29,7 @@ import { requireRunning } from '../access/require-running.js'
 import { recordRestore } from '../backup/unfinished-restore.js'
 import type { ChangeContext } from '../change/context.js'
 import type { Contribution } from '../change/contribution.js'
-import { runChange } from '../change/path.js'
+import { runChange, runInspection } from '../change/path.js'
 import type { ApplyOptions, ChangeOptions } from '../options.js'
 import { buildApplyCommand } from '../reconcile/apply.js'
 import type { ApplyScope, Preparation } from '../reconcile/plan/round.js'
@@ -108,7 +108,7 @@ const bootTimeoutMs = 30_000
  */
 export const inspectSurvivingEtcdData = async (
   file: string | undefined,
-  { dryRun, ...options }: ChangeOptions,
+  options: ChangeOptions,
 ): Promise<SurvivingEtcdData> => {
   const target = await findTarget(file, options.emit)
   if (target.cluster.etcd.external) {
@@ -122,7 +122,7 @@ export const inspectSurvivingEtcdData = async (
     options,
   }: ChangeContext<ChangeOptions>): Promise<SurvivingEtcdData> => {
     await requireSupportedChange(target, undefined)
-    const hasStartedMachines = !dryRun && (await startLabMembers(target, options))
+    const hasStartedMachines = !options.dryRun && (await startLabMembers(target, options))
     return withSession(target, options, async ({ ctx, cluster }) => {
       if (ctx.etcd.length === 0) throw problemError('cluster-not-built', { cluster: cluster.name })
 
@@ -139,16 +139,7 @@ export const inspectSurvivingEtcdData = async (
     })
   }
 
-  return runChange(
-    {
-      verb: 'recover',
-      intent: { kind: 'apply', file },
-      run,
-      getOutcome: () => ({ changed: 0, checks: [] }),
-    },
-    target,
-    options,
-  )
+  return runInspection({ verb: 'recover', intent: { kind: 'apply', file }, run }, target, options)
 }
 
 const inspectMembers = async ({

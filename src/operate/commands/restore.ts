@@ -28,6 +28,7 @@ import type { ApplyOptions } from '../options.js'
 import { getApplyOutcome } from '../reconcile/apply.js'
 import { planRounds } from '../reconcile/plan/plan-rounds.js'
 import type { ApplyScope } from '../reconcile/plan/round.js'
+import { checkRoundPreconditions } from '../reconcile/run/preconditions.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { runRounds } from '../reconcile/run/run-rounds.js'
 import { runValidations } from '../reconcile/validation/validations.js'
@@ -142,9 +143,10 @@ export const restore = async (
     validate: async (context) => [
       ...(await runValidations(['etcdVersion', 'newHosts', 'queues', 'addresses'], context)),
       ...(await validateSavedEncryption(context, contents)),
-      ...(await restoreSecretFiles(context.target, contents.texts)),
+      ...(await restoreSecretFiles(context.target, contents.texts, options)),
     ],
     plan: async (context) => planRounds(context, await buildScope(context)),
+    checkPreconditions: checkRoundPreconditions,
     run,
     warnOfUnapplied: isTestRestore ? undefined : warnOfAddonDifferences,
     getOutcome: getApplyOutcome,

@@ -30,6 +30,11 @@ const createProvisioner = (cluster: Cluster, lab: Lab): Provisioner => ({
     await lab.requireHost(emit)
   },
 
+  validateReadOnly: async () => {
+    await requireCompatibleLabs(cluster)
+    await lab.requireResources()
+  },
+
   hasAddress: async (machine, address) => {
     const settingsPath = join(lab.paths.machine(machine).upper, 'etc/quorate-lab')
     const settings = await readFile(settingsPath, 'utf8').catch(fallBackTo(''))

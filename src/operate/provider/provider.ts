@@ -65,6 +65,8 @@ export interface PowerControl {
 export interface Provisioner {
   /** Throws if the machines cannot be created, for example for lack of memory. */
   validate(emit: Emit): Promise<void>
+  /** The part of `validate` that installs nothing on this computer. */
+  validateReadOnly(): Promise<void>
 
   /**
    * Sets up what the machines share, such as their network. With `pulls: false`, they get no

@@ -8,6 +8,7 @@ import type { ApplyOptions, PlanOptions } from '../options.js'
 import { warnOfPinnedClients } from './machines/pinned-clients.js'
 import { planRounds } from './plan/plan-rounds.js'
 import type { ApplyScope } from './plan/round.js'
+import { checkRoundPreconditions } from './run/preconditions.js'
 import type { ApplyResult } from './run/run-round.js'
 import { runRounds } from './run/run-rounds.js'
 import { warnOfOtherEdits } from './validation/other-edits.js'
@@ -25,6 +26,7 @@ export const buildApplyProposal = (
     return runValidations(allValidations, context, scope.dataLost)
   },
   plan: (context) => planRounds(context, scope),
+  checkPreconditions: (context) => checkRoundPreconditions(context, scope),
   warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfAddonDifferences,
 })
 

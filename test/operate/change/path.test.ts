@@ -15,8 +15,11 @@ import type { OpenBackup } from '../../../src/operate/commands/open-backup.js'
 import * as operations from '../../../src/operate/index.js'
 import type { ApplyOptions } from '../../../src/operate/options.js'
 import { writeApplied } from '../../../src/operate/state/applied.js'
-import { getStateDir } from '../../../src/operate/state/state.js'
+import { getLockPath, getStateDir } from '../../../src/operate/state/state.js'
 import { exportCAs } from '../../../src/pki/cas.js'
+import { takeLock } from '../../../src/run/lock.js'
+import { buildLockOwner } from '../../../src/run/lock-owner.js'
+import { dryRunCases } from '../../changes/dry-run-cases.js'
 import { listProblemNames, planWith } from '../baseline.js'
 import {
   captureDryRunPlan,
@@ -301,10 +304,98 @@ describe('a dry run', () => {
     })
 
     await Promise.all(outcomes)
-    expect(
-      hosts.sent.filter((request) => /^(write|upload) |operator-lock\.sh/.test(request)),
-    ).toEqual([])
+    expect(hosts.sent.filter((request) => /^(write|upload) /.test(request))).toEqual([])
+
+    const lockScripts = hosts.sent.filter((request) => request.includes('operator-lock.sh'))
+    expect(lockScripts.filter((script) => !/^action='?check/m.test(script))).toEqual([])
     expect(readLocalFiles()).toEqual(filesBefore)
+  })
+
+  const allCalls = Object.entries<Call[]>({
+    ...changeCommands,
+    upgrade: [
+      (options) => (options.dryRun ? operations.planUpgrade : operations.upgrade)(file, options),
+      (options) =>
+        (options.dryRun ? operations.planUpdate : operations.update)(file, 'coredns', options),
+    ],
+    leave: [(options) => operations.leave(file, { ...options, confirm: 'prod' })],
+  }).flatMap(([command, commandCalls]) => commandCalls.map((call) => ({ command, call })))
+
+  const expectBothRefused = async (call: Call, name: string): Promise<void> => {
+    for (const dryRun of [true, false]) {
+      const problems = await captureProblems(call({ ...changeOptions(), dryRun }))
+      expect(listProblemNames(problems)).toEqual([name])
+    }
+  }
+
+  it.each(allCalls)('of $command is refused while either lock is held', async ({ call }) => {
+    await recordServing(cluster)
+    const owner = JSON.stringify(buildLockOwner('apply', new Date()))
+    const hosts = fakeHosts((script) =>
+      script.includes('operator-lock.sh') ? { exit: 73, stdout: owner } : undefined,
+    )
+
+    const lock = await takeLock(getLockPath('prod', 'hosts'), 'apply', () => new Date())
+    await expectBothRefused(call, 'cluster-locked').finally(lock.release)
+    expect(hosts.sent.join()).not.toContain('operator-lock.sh')
+
+    await expectBothRefused(call, 'cluster-locked')
+  })
+
+  it('rejects a wrong confirmation', async () => {
+    fakeHosts(ownedBy(await recordServing(cluster)))
+
+    await expectBothRefused(
+      (options) => operations.leave(file, { ...options, confirm: 'test' }),
+      'name-not-confirmed',
+    )
+  })
+
+  it('of recover reverts no faults and writes no journal', async () => {
+    const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
+    const filesBefore = readLocalFiles()
+
+    await captureProblems(
+      operations.inspectSurvivingEtcdData(file, { ...changeOptions(), dryRun: true }),
+    )
+
+    expect(hosts.sent.join()).toContain('etcd/recover.sh')
+    expect(hosts.sent.join()).not.toContain('faults/undo/find.sh')
+    expect(readLocalFiles()).toEqual(filesBefore)
+  })
+
+  it('of restore keeps no secret file of the backup, and names none', async () => {
+    fakeHosts(ownedBy(await recordServing(cluster)))
+    const filesBefore = readLocalFiles()
+    const openedBackup = await backup()
+    const providers = [{ aescbc: { keys: [{ name: 'a', secret: 'YQ==' }] } }]
+    openedBackup.contents.texts['flags/encryption-provider-config'] = JSON.stringify({
+      resources: [{ resources: ['secrets'], providers }],
+    })
+
+    const { refusals } = await captureDryRunPlan(
+      operations.restore(openedBackup, undefined, { ...changeOptions(), dryRun: true }),
+    )
+
+    expect(listProblemNames(refusals)).toContain('backup-needs-keys')
+    expect(JSON.stringify(refusals)).not.toContain(root)
+    expect(readLocalFiles()).toEqual(filesBefore)
+  })
+
+  it('of every command has cases on machines', () => {
+    // These need hosts, and have their cases above.
+    const onHosts = ['apply', 'leave']
+    const paths = [...Object.keys(changeCommands), ...specialCommands, 'down', 'heal']
+
+    for (const outcome of ['accepted', 'refused']) {
+      const lines = Object.values(dryRunCases).flatMap((cases) =>
+        outcome === 'accepted' ? cases.accepted : Object.keys(cases.refused),
+      )
+      const missing = paths.filter(
+        (path) => !lines.some((line) => `${line} `.startsWith(`${path} `)),
+      )
+      expect(missing, outcome).toEqual(onHosts)
+    }
   })
 
   it('of certs rotate-ca shows its three rounds, and how the machines get new certificates', async () => {
@@ -384,6 +475,23 @@ describe('a preview', () => {
     run: async () => void actions.push('changed'),
     getOutcome: () => ({ changed: 1, checks: [] }),
   }
+
+  it.each([
+    ['has refusals of its own', command.plan],
+    ['cannot be made', () => Promise.reject(new Error('no plan'))],
+  ])('begins with the refusal of the change if the plan %s', async (_, plan) => {
+    fakeHosts(ownedBy(await recordServing(cluster)))
+    const refusal = problem('etcd-quota-too-small')
+    const invalidCommand = { ...command, plan, validate: async () => [refusal] }
+
+    const { refusals } = await previewChange(
+      invalidCommand,
+      createTarget(cluster, 'hosts'),
+      changeOptions(),
+    )
+
+    expect(refusals[0]).toEqual(refusal)
+  })
 
   it.each([
     [{}, ['edit-in-the-way lb-1', 'pods-without-controller']],

@@ -19,6 +19,7 @@ import { planTree, runTree, type StepTree } from '../../change/engine.js'
 import { refuseFailedChecks } from '../../change/guards/effects.js'
 import { runMeasured } from '../../change/measured-change.js'
 import { previewChange, runChange } from '../../change/path.js'
+import { requireProbedApplications } from '../../change/probed-applications.js'
 import { runAsStage } from '../../change/stages.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../../options.js'
 import { readApplied } from '../../state/applied.js'
@@ -109,8 +110,11 @@ const buildUpdateProposal = (
 export const planUpdate = async (
   file: string | undefined,
   component: Component,
-  options: UpdateOptions & Permissions,
+  options: UpdateOptions & Permissions & ProbeOptions,
 ): Promise<UpdatePlan> => {
+  // Throws for an invalid URL.
+  parseProbes(options.probes)
+
   const target = await findAppliedTarget(file, component, options)
   const proposal = buildUpdateProposal(component)
   let machineUpdates: MachineUpdate[] = []
@@ -120,7 +124,11 @@ export const planUpdate = async (
     return (await proposal.validate?.(context)) ?? []
   }
 
-  const plan = await previewChange({ ...proposal, validate }, target, options)
+  const checkPreconditions = async (context: ChangeContext): Promise<void> => {
+    if (machineUpdates.length > 0) await requireProbedApplications(context, options)
+  }
+
+  const plan = await previewChange({ ...proposal, validate, checkPreconditions }, target, options)
   return { cluster: target.cluster.name, component, updates: machineUpdates, plan }
 }
 
