@@ -2,8 +2,7 @@
 
 import { parseManifestObjects } from '../config/manifest.js'
 import type { ApiAccess, NodeClient } from '../drain/access.js'
-import type { Pod } from '../drain/pods.js'
-import type { PodFailure } from '../drain/stuck-pods.js'
+import { getTargetNode, type PodFailure } from '../drain/stuck-pods.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { hostedComponents, hostedNamespace } from '../features/hosted/render/names.js'
 import type { CheckResult } from '../model/check.js'
@@ -53,12 +52,6 @@ const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] => {
     default:
       return []
   }
-}
-
-/** Until a pod of a DaemonSet is scheduled, only its affinity names its node. */
-const getTargetNode = ({ spec }: Pod): string | undefined => {
-  const selector = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
-  return spec?.nodeName ?? selector?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0]
 }
 
 const readCheckFailures = async (

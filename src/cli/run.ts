@@ -1,12 +1,14 @@
 // Runs one CLI invocation: parses the arguments, builds the context, runs the command, and turns
 // errors into messages and an exit status (130 after Ctrl-C).
 
+import { watchWaits } from '../base/waiting.js'
 import { printPlan } from './apply-result.js'
 import type { CommandInput, CommandSpec } from './command.js'
 import { type Context, getTerminalSize, type Sink } from './context.js'
 import { renderCommandHelp, renderGroupHelp, renderRootHelp } from './help.js'
 import { type Loaders, loaders } from './load.js'
 import { parseCommandLine } from './parse.js'
+import { describeWait } from './progress/describe-wait.js'
 import { createPalette, shouldUseColour } from './style.js'
 import { commands, entries, groups, sections } from './table.js'
 import { validateCommandInput } from './usage.js'
@@ -91,13 +93,31 @@ const reportError = async (thrown: unknown, context: Context): Promise<number> =
   return getProblemsExitStatus(problems)
 }
 
+/** These run until they are stopped, so their waits hold nobody up. */
+const servers = ['dashboard', 'exporter', 'elect']
+
+/** Prints the waits outside of a progress view, which reports its own. */
+const runWithWaitLines = (
+  spec: CommandSpec,
+  input: CommandInput,
+  context: Context,
+): Promise<number> => {
+  const run = async (): Promise<number> => spec.run(input, context)
+  const isEndless = servers.includes(spec.path) || Boolean(input.flags.watch)
+  if (context.quiet || spec.passThrough || isEndless) return run()
+
+  return watchWaits((report) => {
+    if (report) context.err.write(`${describeWait(report)}\n`)
+  }, run)
+}
+
 const runCommand = async (
   spec: CommandSpec,
   input: CommandInput,
   context: Context,
 ): Promise<number> => {
   try {
-    return await spec.run(input, context)
+    return await runWithWaitLines(spec, input, context)
   } catch (thrown) {
     // With --dry-run, a change throws its plan instead of running it.
     const { DryRun } = await import('../operate/change/dry-run.js')

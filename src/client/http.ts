@@ -6,8 +6,9 @@ import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest
 import type { PeerCertificate } from 'node:tls'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
+import { whileWaiting } from '../base/waiting.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
-import { traceRequest } from './trace-request.js'
+import { describeRequest, traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
 
 export interface CallOptions {
@@ -112,7 +113,11 @@ export class HttpClient {
   }
 
   async #requestOnce(options: HttpRequest): Promise<HttpResponse> {
-    const call = await this.#start(options)
+    const { method, path, deadlineMs: withinMs = this.deadlineMs } = options
+    const waitsFor = (): string => describeRequest(this.endpoint, method, path)
+    const wait = { waitsFor, withinMs, isFallback: true }
+    const call = await whileWaiting(wait, () => this.#start(options))
+
     // An API server checks the client certificate of a connection again for each request. If it has
     // expired, a new connection uses the renewed one. The request was not processed, so it is sent
     // once more.

@@ -7,6 +7,10 @@ import { type Span, startSpan } from '../base/trace.js'
 const removeParameters = (path: string): string =>
   path.replace(/[?#].*/s, '').replace(/\/(secrets|proxy)\/.+/s, '/$1/*')
 
+/** Names a request as what the caller waits for. */
+export const describeRequest = (endpoint: string, method: string, path: string): string =>
+  `${endpoint} to respond to ${method} ${removeParameters(path)}`
+
 /** Starts to trace a request to `endpoint`, which is HOST:PORT. */
 export const traceRequest = (endpoint: string, method: string, path: string): Span | undefined =>
   startSpan(() => `request ${endpoint} ${method} ${removeParameters(path)}`)

@@ -102,6 +102,12 @@ const transientError =
 
 const getStatus = (pod: Pod): PodStatus => pod.status ?? {}
 
+/** Until a pod of a DaemonSet is scheduled, only its affinity names its node. */
+export const getTargetNode = ({ spec }: Pod): string | undefined => {
+  const selector = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+  return spec?.nodeName ?? selector?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0]
+}
+
 const isOlderThan = (timestamp: unknown, ms: number): boolean =>
   Date.now() - Date.parse(String(timestamp)) > ms
 
@@ -259,7 +265,8 @@ export const diagnosePod = (
   const diagnosis = diagnose(pod, surroundings)
   if (!diagnosis) return undefined
 
-  const place = pod.spec?.nodeName ? ` on ${pod.spec.nodeName}` : ''
+  const node = getTargetNode(pod)
+  const place = node ? ` on ${node}` : ''
   const subject = `pod ${podName(pod)}${place}`
   const { kind, reason } = diagnosis
   const awaitsOther = surroundings.pods?.some(

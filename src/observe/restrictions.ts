@@ -40,7 +40,8 @@ export const dryRunCreate = async (
 const policyRejection =
   /(exceeded|failed) quota|(minimum|maximum) \S+ usage|limit to request ratio|violates PodSecurity|denied (the )?request/
 
-export const isPolicyRejection = ({ text }: ApiError): boolean => policyRejection.test(text)
+export const isPolicyRejection = ({ text }: Pick<ApiError, 'text'>): boolean =>
+  policyRejection.test(text)
 
 /** Why an admission policy rejects quorate's test pods. Undefined if none does. */
 export const findTestPodRejection = async (

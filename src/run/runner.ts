@@ -6,6 +6,7 @@ import type { Emit } from '../model/event.js'
 import type { Lane, PlannedStep } from '../model/plan.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import type { Step, StepStatus } from '../steps/step.js'
+import { withUnfinishedSteps } from '../steps/unfinished-steps.js'
 import { toLocalDiskProblem } from './local-disk.js'
 import { reportWaits } from './report-waits.js'
 
@@ -171,11 +172,18 @@ export const runSteps = async (
     return undefined
   }
 
+  const listUnfinished = (): Step[] => {
+    // After a failure, a pending step may never run.
+    const hasFailure = ![...results.values()].every(hasSucceeded)
+    return steps.filter((step) => !results.has(step.id) && !(hasFailure && pendingSteps.has(step)))
+  }
+
   const start = (step: Step): void => {
     pendingSteps.delete(step)
     if (step.lane !== 'any') busyLanes.add(step.lane)
 
-    const task: Promise<void> = runStep(step, results, options).finally(() => {
+    const run = (): Promise<void> => runStep(step, results, options)
+    const task: Promise<void> = withUnfinishedSteps(listUnfinished, run).finally(() => {
       runningTasks.delete(task)
       busyLanes.delete(step.lane)
     })

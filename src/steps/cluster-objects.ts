@@ -25,8 +25,8 @@ import {
   observeReviewedObjects,
   reviewObjects,
 } from './edits/managed-objects.js'
-import { waitForKubeProxy } from './kube-proxy-rollout.js'
-import type { StepWork } from './step.js'
+import { findNodesBlockingKubeProxy, waitForKubeProxy } from './kube-proxy-rollout.js'
+import type { StepStatus, StepWork } from './step.js'
 
 /** Returns the objects in the manifest of the user's network plugin. */
 const buildPluginObjectSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
@@ -185,6 +185,21 @@ const findLosses = async (
   return losses.flat()
 }
 
+/** An interrupted command can leave all objects applied, and kube-proxy only partly replaced. */
+const observeRollout = async (
+  client: KubernetesClient,
+  reviews: readonly ObjectReview[],
+): Promise<StepStatus> => {
+  const status = await observeReviewedObjects(client, reviews)
+  if (status.state !== 'done') return status
+
+  const nodes = await findNodesBlockingKubeProxy(client, reviews)
+  if (nodes.length === 0) return status
+
+  const reason = `the rollout of kube-proxy is held up by ${nodes.join(', ')} (not Ready)`
+  return { ...status, state: 'todo', reason }
+}
+
 /**
  * Applies kube-proxy, CoreDNS, the probe pods, and the roles that kubeadm would create. The step
  * uses server-side apply, so it is safe to repeat.
@@ -194,7 +209,7 @@ export const declareObjects: StepWork = {
     observeThroughApi(ctx, async (client) => {
       const reviews = await reviewObjects(ctx, client, buildClusterObjectSet(ctx))
       const [status, losses] = await Promise.all([
-        observeReviewedObjects(client, reviews),
+        observeRollout(client, reviews),
         findLosses(ctx, client, reviews),
       ])
 

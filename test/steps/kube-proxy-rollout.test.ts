@@ -16,10 +16,18 @@ const findObject = (kind, name) =>
  */
 const applyObjects = async (
   status,
-  { down = 0, coredns = {}, written = [], desired = cluster } = {},
+  {
+    down = 0,
+    isBroken = false,
+    log = [] as string[],
+    coredns = {},
+    written = [],
+    desired = cluster,
+  } = {},
 ) => {
   let now = 0
   const appliedAtMs = {}
+  const deletedAtMs = {}
   const clock = {
     nowMs: () => now,
     sleep: async (ms) => {
@@ -37,7 +45,11 @@ const applyObjects = async (
     }),
     'daemonsets/kube-proxy': () => ({
       ...daemonSet,
-      metadata: { ...daemonSet.metadata, generation: 2 },
+      metadata: {
+        ...daemonSet.metadata,
+        generation: 2,
+        annotations: { 'deprecated.daemonset.template.generation': '2' },
+      },
       status: {
         observedGeneration: 2,
         desiredNumberScheduled: nodeCount,
@@ -46,15 +58,42 @@ const applyObjects = async (
     }),
   }
 
+  const names = Array.from({ length: nodeCount }, (_, i) => `w-${i}`)
+  const toStatus = (isReady: boolean) => ({
+    conditions: [{ type: 'Ready', status: isReady ? 'True' : 'Unknown' }],
+  })
+
+  const toNode = (name: string, i: number) => ({
+    metadata: { name, labels: { 'kubernetes.io/os': 'linux' } },
+    status: toStatus(i >= down),
+  })
+
+  /** A broken replacement is ready for two seconds, and then crashes every two seconds. */
+  const toPod = (name: string, i: number) => {
+    const restartCount = Math.floor((now - deletedAtMs[name]) / 2000)
+    const crashes = {
+      containerStatuses: [{ restartCount, state: { terminated: { exitCode: 1 } } }],
+    }
+    return {
+      metadata: {
+        name,
+        labels: { 'pod-template-generation': name in deletedAtMs ? '2' : '1' },
+        ownerReferences: [{ kind: 'DaemonSet', name: 'kube-proxy', controller: true }],
+      },
+      spec: { nodeName: name },
+      status: isBroken && restartCount > 0 ? crashes : toStatus(i >= down),
+    }
+  }
+
   const client = {
     getObjectPath: async ({ kind, metadata }) => `/${kind.toLowerCase()}s/${metadata.name}`,
     find: async (path) => objectsByPath[path.split('/').slice(-2).join('/')]?.(),
-    list: async () => ({
-      items: Array.from({ length: nodeCount }, (_, i) => ({
-        metadata: { name: `w-${i}` },
-        status: { conditions: [{ type: 'Ready', status: i < down ? 'Unknown' : 'True' }] },
-      })),
-    }),
+    list: async (path) => ({ items: names.map(path.endsWith('/pods') ? toPod : toNode) }),
+    delete: async (path) => {
+      const name = path.split('/').at(-1)
+      deletedAtMs[name] = now
+      log.push(`delete ${name}`)
+    },
     apply: async (object) => {
       if (['coredns', 'kube-proxy'].includes(object.metadata.name)) appliedAtMs[object.kind] = now
       return object
@@ -62,8 +101,19 @@ const applyObjects = async (
   }
 
   const error = await declareObjects
-    .run({ cluster: desired, adopted: { objects: written }, clock, api: async () => client }, '')
+    .run(
+      {
+        cluster: desired,
+        adopted: { objects: written },
+        clock,
+        emit: ({ text }) => log.push(text),
+        api: async () => client,
+      },
+      '',
+    )
     .catch((thrown) => thrown)
+  if (error?.problem) log.push(`${error.problem.data.seconds} s: ${error.problem.data.reason}`)
+
   return { ms: appliedAtMs.Deployment, code: error?.problem?.code ?? error }
 }
 
@@ -97,8 +147,19 @@ it('waits also if the pods of CoreDNS only lose a setting', async () => {
   expect(await applyObjects(stuckRollout, change)).toEqual({ ms: undefined, code: 'Q4172' })
 })
 
-it('continues if the rollout waits for a node that is down', async () => {
-  expect(await applyObjects(stuckRollout, { down: 1 })).toEqual({ ms: 120_000, code: undefined })
+it('replaces the pods that a dead Node holds up, and names that Node', async () => {
+  const log: string[] = []
+  expect(await applyObjects(stuckRollout, { down: 1, log })).toEqual({
+    ms: 15_000,
+    code: undefined,
+  })
+  expect(log).toEqual(['delete w-1', 'delete w-2', expect.stringMatching(/not Ready: w-0$/)])
+})
+
+it('replaces no further pod after one that crashes, and stops early', async () => {
+  const log: string[] = []
+  await applyObjects(stuckRollout, { down: 1, isBroken: true, log })
+  expect(log).toEqual(['delete w-1', expect.stringMatching(/^3\d s: pod .* on w-1 crashes/)])
 })
 
 it.each([

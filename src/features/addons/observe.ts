@@ -2,9 +2,11 @@
 
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
-import { getQualifiedKind, isReady } from '../../client/kubernetes-object.js'
+import { getQualifiedKind } from '../../client/kubernetes-object.js'
 import { type RecordLocation, readRecord } from '../../client/kubernetes-record.js'
 import { parseChartObjects } from '../../config/manifest.js'
+import type { Pod } from '../../drain/pods.js'
+import { describePodFailure, diagnosePod } from '../../drain/stuck-pods.js'
 import type { Cluster } from '../../model/cluster.js'
 import { findMissingObjects } from '../../observe/api-health.js'
 import { findRelease } from './client.js'
@@ -130,18 +132,6 @@ export const getUnreadyReason = (object: KubernetesObject): string | undefined =
     : undefined
 }
 
-interface ContainerStatus {
-  state?: { waiting?: { reason?: string } }
-}
-
-interface Pod extends KubernetesObject {
-  status?: {
-    conditions?: Condition[]
-    containerStatuses?: ContainerStatus[]
-    initContainerStatuses?: ContainerStatus[]
-  }
-}
-
 /** What keeps the pods of a workload from running. */
 const findPodFailure = async (
   client: Client,
@@ -159,19 +149,12 @@ const findPodFailure = async (
     ...call,
     labelSelector,
   })
-  const { metadata, status } = items.find((pod) => !isReady(pod)) ?? {}
-  const waitingContainer = [
-    ...(status?.initContainerStatuses ?? []),
-    ...(status?.containerStatuses ?? []),
-  ].find(({ state }) => state?.waiting)
-
-  const cause =
-    waitingContainer?.state?.waiting?.reason ??
-    status?.conditions?.find((condition) => condition.status === 'False')?.message
+  const failures = items.flatMap((pod) => diagnosePod(pod) ?? [])
+  const failure = failures.find(({ kind }) => kind !== 'terminating')
 
   // Only a Deployment reports uncreatable pods in a condition, so fall back to the events.
-  return cause
-    ? `${metadata?.name}: ${cause}`
+  return failure
+    ? describePodFailure(failure)
     : findLastEventMessage(client, object, 'FailedCreate', call)
 }
 

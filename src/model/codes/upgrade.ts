@@ -138,7 +138,7 @@ Common causes:
   },
   'Q4171 coredns-not-updated': {
     title: 'CoreDNS not updated',
-    message: 'the new CoreDNS pods are not ready after {seconds} s',
+    message: 'the new CoreDNS pods are not ready after {seconds} s: {reason}',
     remedy:
       'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns. Then run the same command again',
     explain: `The CoreDNS Deployment replaces one pod at a time and waits until each is ready. The
@@ -150,7 +150,7 @@ To roll back: quorate kubectl -n kube-system rollout undo deployment coredns`,
   'Q4172 kube-proxy-not-running': {
     title: 'kube-proxy not running on a ready node',
     message:
-      'the CoreDNS pods were not replaced, because kube-proxy has not become ready on a node for {seconds} s',
+      'kube-proxy is not ready after {seconds} s, so the CoreDNS pods stay as they are: {reason}',
     remedy:
       'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
     explain: `A node without a running kube-proxy keeps its rules for Services, with the addresses

@@ -3,9 +3,13 @@ import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
 import { corednsName, getApplicationName, isFinished, type Pod } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
+import { readFailuresAt } from '../../observe/pod-failures.js'
+import { monitorPods } from '../../observe/pod-monitor.js'
 
 /** Time limit for the replacement of one replica. */
-export const replicaTimeoutMs = 180_000
+const replicaTimeoutMs = 180_000
+
+const deploymentPath = '/apis/apps/v1/namespaces/kube-system/deployments/coredns'
 
 export interface Deployment extends KubernetesObject {
   spec: {
@@ -26,7 +30,7 @@ export interface Deployment extends KubernetesObject {
 }
 
 export const findCorednsDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
-  client.find<Deployment>('/apis/apps/v1/namespaces/kube-system/deployments/coredns')
+  client.find<Deployment>(deploymentPath)
 
 export const isCorednsPod = (pod: Pod): boolean =>
   getApplicationName(pod) === corednsName && !isFinished(pod)
@@ -60,6 +64,30 @@ export const isRollingOut = (deployment: Deployment): boolean => {
   return hasOutdatedPods(deployment) || (isProgressing && readyReplicas < deployment.spec.replicas)
 }
 
+/** Polls `isReached`. Throws coredns-not-updated at the timeout, or when a new pod is stuck. */
+export const waitForCoredns = async (
+  access: ApiAccess,
+  isReached: (extendDeadline: () => void) => Promise<boolean>,
+): Promise<void> => {
+  const monitor = monitorPods(access)
+
+  const giveUp = (): never => {
+    const reason = monitor.describe() || 'the previous pods are not replaced'
+    throw problemError('coredns-not-updated', { seconds: monitor.getElapsedSeconds(), reason })
+  }
+
+  const poll = async (extendDeadline: () => void): Promise<true | undefined> => {
+    if (await isReached(extendDeadline)) return true
+
+    const stuck = await monitor.findStuck((client) => readFailuresAt(client, deploymentPath))
+    return stuck.length > 0 ? giveUp() : undefined
+  }
+
+  const { signal, clock } = access
+  const waitsFor = (): string => monitor.explain(`${corednsName} to replace its pods`)
+  await until({ waitsFor, everyMs: 300, withinMs: replicaTimeoutMs, signal, clock }, poll, giveUp)
+}
+
 /**
  * Waits until the CoreDNS Deployment satisfies `isReached`. The timeout starts again with every
  * updated replica. Throws coredns-not-updated.
@@ -68,32 +96,17 @@ export const waitForCorednsDeployment = async (
   access: ApiAccess,
   isReached: (deployment: Deployment) => boolean,
 ): Promise<void> => {
-  const retryOptions = {
-    everyMs: 500,
-    withinMs: replicaTimeoutMs,
-    signal: access.signal,
-    clock: access.clock,
-  }
-
   let maxUpdatedReplicas = 0
 
-  const poll = async (): Promise<'reached' | 'progress' | undefined> => {
+  await waitForCoredns(access, async (extendDeadline) => {
     const deployment = await queryApiServer(access, findCorednsDeployment)
-    if (!deployment) return undefined
-    if (deployment.status.observedGeneration !== deployment.metadata.generation) return undefined
-    if (isReached(deployment)) return 'reached'
+    if (!deployment) return false
+    if (deployment.status.observedGeneration !== deployment.metadata.generation) return false
 
     const { updatedReplicas = 0 } = deployment.status
-    if (updatedReplicas <= maxUpdatedReplicas) return undefined
+    if (updatedReplicas > maxUpdatedReplicas) extendDeadline()
+    maxUpdatedReplicas = Math.max(maxUpdatedReplicas, updatedReplicas)
 
-    maxUpdatedReplicas = updatedReplicas
-    return 'progress'
-  }
-
-  const throwTimeout = (): never => {
-    throw problemError('coredns-not-updated', { seconds: replicaTimeoutMs / 1000 })
-  }
-
-  let state = 'progress'
-  while (state === 'progress') state = await until(retryOptions, poll, throwTimeout)
+    return isReached(deployment)
+  })
 }

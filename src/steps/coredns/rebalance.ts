@@ -13,14 +13,13 @@ import { findRecreationBlocker } from '../../drain/recreation.js'
 import { readWorkloads, type Workloads } from '../../drain/workloads.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
-import { problemError } from '../../model/problem.js'
 import {
   dnsWorkers,
   maxDnsReplicasPerNode,
   prefersDnsOnWorkers,
   workerAffinity,
 } from '../../render/coredns-scheduling.js'
-import { isCorednsPod, listCorednsPods, replicaTimeoutMs } from './deployment.js'
+import { isCorednsPod, listCorednsPods, waitForCoredns } from './deployment.js'
 
 export interface RebalanceContext extends ApiAccess {
   cluster: Cluster
@@ -118,7 +117,13 @@ const evictReplica = async (ctx: RebalanceContext): Promise<string | undefined> 
   }
 
   await until(
-    { everyMs: 500, withinMs: evictionTimeoutMs, signal: ctx.signal, clock: ctx.clock },
+    {
+      waitsFor: () => `the eviction of a CoreDNS replica (${obstacle ?? 'requested'})`,
+      everyMs: 500,
+      withinMs: evictionTimeoutMs,
+      signal: ctx.signal,
+      clock: ctx.clock,
+    },
     tryEvict,
     () => true,
   )
@@ -131,13 +136,7 @@ export const waitForCorednsPods = async (
   ctx: ApiAccess,
   isReached: (pods: readonly Pod[]) => boolean,
 ): Promise<void> => {
-  await until(
-    { everyMs: 300, withinMs: replicaTimeoutMs, signal: ctx.signal, clock: ctx.clock },
-    async () => isReached(await queryApiServer(ctx, listCorednsPods)) || undefined,
-    () => {
-      throw problemError('coredns-not-updated', { seconds: replicaTimeoutMs / 1000 })
-    },
-  )
+  await waitForCoredns(ctx, async () => isReached(await queryApiServer(ctx, listCorednsPods)))
 }
 
 const countServing = (pods: readonly Pod[]): number =>
@@ -190,7 +189,13 @@ export const rebalanceAfterUncordon = async (
   }
 
   await until(
-    { everyMs: 200, withinMs: 5000, signal: ctx.signal, clock: ctx.clock },
+    {
+      waitsFor: `Node ${nodeName} to become schedulable`,
+      everyMs: 200,
+      withinMs: 5000,
+      signal: ctx.signal,
+      clock: ctx.clock,
+    },
     isSchedulable,
     () => true,
   )

@@ -163,8 +163,16 @@ export const applyWithRetries = async (
     return canRetry ? undefined : true
   }
 
+  const waitsFor = (): string => {
+    const [object, error] = [...errors][0] ?? []
+    if (!object) return `the API server to accept ${pending.length} objects`
+
+    const reason = describeRejection(object, error, secrets)
+    return `the API server to accept ${formatObjectName(object)} (${reason})`
+  }
+
   await until(
-    { everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
+    { waitsFor, everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
     applyPending,
     () => true,
   )

@@ -57,7 +57,11 @@ const removeNamespace = async (client: KubernetesClient, guest: string): Promise
 
   const waitUntilGone = (isGone: () => Promise<boolean>): Promise<true> =>
     until(
-      { everyMs: 300, withinMs: startedMs + deletionTimeoutMs - performance.now() },
+      {
+        waitsFor: `the namespace ${namespace} of the host cluster to be deleted`,
+        everyMs: 300,
+        withinMs: startedMs + deletionTimeoutMs - performance.now(),
+      },
       async () => (await isGone()) || undefined,
       () => {
         throw new Error(

@@ -4,7 +4,11 @@
 import { sha256 } from '../../../base/sha256.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
-import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
+import {
+  ApiError,
+  type KubernetesClient,
+  type KubernetesObject,
+} from '../../../client/kubernetes.js'
 import { nodes } from '../../../model/cluster.js'
 import { problem, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -133,6 +137,14 @@ export const buildHostedObjectSet = async (ctx: StepContext): Promise<ObjectSet 
 const isTerminating = (object: { metadata: object } | undefined): boolean =>
   object !== undefined && 'deletionTimestamp' in object.metadata
 
+/** The conditions of a terminating namespace name the objects and finalizers that remain. */
+const describeDeletion = (name: string, namespace: KubernetesObject | undefined): string => {
+  const status = namespace?.status as { conditions?: Record<string, string>[] } | undefined
+  const obstacle = status?.conditions?.findLast((condition) => condition.status === 'True')
+
+  return `the namespace ${name} to be deleted${obstacle ? ` (${obstacle.message})` : ''}`
+}
+
 /** Turns a rejected Service port or address into a problem that the user can fix. */
 const translateServiceError = (ctx: StepContext, error: unknown): unknown => {
   if (
@@ -175,10 +187,21 @@ export const declareHosted: StepWork = {
     }
 
     const path = `/api/v1/namespaces/${hostedNamespace(ctx.cluster.name)}`
-    const isFree = async (): Promise<true | undefined> =>
-      isTerminating(await client.find(path, { deadlineMs: queryTimeoutMs })) ? undefined : true
+    let namespace: KubernetesObject | undefined
 
-    await until({ everyMs: 500, withinMs: namespaceDeletionMs, signal: ctx.signal }, isFree, () => {
+    const isFree = async (): Promise<true | undefined> => {
+      namespace = await client.find(path, { deadlineMs: queryTimeoutMs })
+      return isTerminating(namespace) ? undefined : true
+    }
+
+    const waitsFor = (): string => describeDeletion(hostedNamespace(ctx.cluster.name), namespace)
+    const retryOptions = {
+      waitsFor,
+      everyMs: 500,
+      withinMs: namespaceDeletionMs,
+      signal: ctx.signal,
+    }
+    await until(retryOptions, isFree, () => {
       throw problemError('hosted-namespace-terminating', {
         host: requireHostAccess(ctx).cluster.name,
         namespace: hostedNamespace(ctx.cluster.name),

@@ -6,6 +6,8 @@ import { isTransient } from '../../../client/kubernetes-error.js'
 import { compareVersions } from '../../../config/version-change.js'
 import { problemError } from '../../../model/problem.js'
 import { toPodFacts } from '../../../observe/objects.js'
+import { readFailuresAt } from '../../../observe/pod-failures.js'
+import { monitorPods } from '../../../observe/pod-monitor.js'
 import type { StepContext } from '../../../steps/context.js'
 import { reviewObjects } from '../../../steps/edits/managed-objects.js'
 import { getFieldValue } from '../../../steps/edits/object-fields.js'
@@ -38,7 +40,13 @@ const queryHost = <T extends object>(
   }
 
   return until(
-    { everyMs, withinMs: hostTimeoutMs, signal: ctx.signal, isTransient },
+    {
+      waitsFor: `the API of the host cluster ${host.cluster.name}`,
+      everyMs,
+      withinMs: hostTimeoutMs,
+      signal: ctx.signal,
+      isTransient,
+    },
     query,
     (lastError) => {
       throw (
@@ -53,11 +61,9 @@ const queryHost = <T extends object>(
 }
 
 interface HostedPod {
-  name: string
   component: HostedComponent
   version: string
   ready: boolean
-  reason: string
 }
 
 /** Lists the control plane pods that are not terminating. */
@@ -69,12 +75,10 @@ const listHostedPods = async (ctx: StepContext, client: KubernetesClient): Promi
   return items
     .filter(({ metadata }) => !metadata.deletionTimestamp)
     .map(toPodFacts)
-    .flatMap(({ name, images, ready, phase, reason = phase }) =>
+    .flatMap(({ images, ready }) =>
       hostedComponents.flatMap((component) => {
         const image = images.find((candidate) => candidate.includes(`/${component}:`))
-        return image
-          ? [{ name, component, version: image.slice(image.lastIndexOf(':') + 1), ready, reason }]
-          : []
+        return image ? [{ component, version: image.slice(image.lastIndexOf(':') + 1), ready }] : []
       }),
     )
 }
@@ -146,7 +150,6 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
   const strategy = { rollingUpdate: { maxUnavailable: 1 } }
   const { spec } = await patch({ spec: { strategy, template: { spec: { containers } } } })
   let updatedCount = -1
-  let schedulableCount = spec.replicas
   let maxUnavailable = 1
 
   const setMaxUnavailable = async (desired: number): Promise<void> => {
@@ -154,53 +157,47 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
     maxUnavailable = desired
   }
 
-  // Each iteration waits for one more updated pod, so the timeout applies per pod.
-  while (updatedCount < schedulableCount) {
-    let notReadyPod: HostedPod | undefined
+  const host = requireHostAccess(ctx)
+  const monitor = monitorPods(host)
 
-    const pollProgress = async (): Promise<number | undefined> => {
-      const [hostedPods, nodes] = await queryHost(ctx, (client) =>
-        Promise.all([listHostedPods(ctx, client), listReadyHostNodes(client)]),
-      )
-      const pods = hostedPods.filter((pod) => pod.component === component)
-      notReadyPod = pods.find((pod) => !pod.ready)
-
-      const count = pods.filter((pod) => pod.ready && pod.version === version).length
-      schedulableCount = Math.max(1, Math.min(spec.replicas, nodes.size))
-      const isPartlyUpdated = count > 0 && count < schedulableCount
-      const unschedulableCount = spec.replicas - schedulableCount
-      await setMaxUnavailable(isPartlyUpdated ? 1 + unschedulableCount : 1)
-
-      return count > updatedCount || count >= schedulableCount ? count : undefined
-    }
-
-    updatedCount = await until(
-      { everyMs, withinMs: podTimeoutMs, signal: ctx.signal },
-      pollProgress,
-      () => {
-        const reason = notReadyPod
-          ? `${notReadyPod.name}: ${notReadyPod.reason || 'not ready'}`
-          : 'no pod was replaced'
-        const host = requireHostAccess(ctx).cluster.name
-        throw problemError('hosted-pods-not-replaced', {
-          component,
-          version,
-          host,
-          reason,
-          seconds: podTimeoutMs / 1000,
-        })
-      },
-    )
-
-    ctx.emit({
-      type: 'step.progress',
-      step: 'hosted/version',
-      done: updatedCount,
-      total: spec.replicas,
-      unit: 'pods',
-      note: component,
+  const giveUp = (): never => {
+    throw problemError('hosted-pods-not-replaced', {
+      component,
+      version,
+      host: host.cluster.name,
+      reason: monitor.describe() || 'no pod was replaced',
+      seconds: monitor.getElapsedSeconds(),
     })
   }
+
+  const poll = async (extendDeadline: () => void): Promise<true | undefined> => {
+    const [hostedPods, nodes] = await queryHost(ctx, (client) =>
+      Promise.all([listHostedPods(ctx, client), listReadyHostNodes(client)]),
+    )
+    const pods = hostedPods.filter((pod) => pod.component === component)
+
+    const count = pods.filter((pod) => pod.ready && pod.version === version).length
+    const schedulableCount = Math.max(1, Math.min(spec.replicas, nodes.size))
+    const isPartlyUpdated = count > 0 && count < schedulableCount
+    const unschedulableCount = spec.replicas - schedulableCount
+    await setMaxUnavailable(isPartlyUpdated ? 1 + unschedulableCount : 1)
+
+    if (count > updatedCount) {
+      updatedCount = count
+      extendDeadline()
+      const amount = { done: count, total: spec.replicas, unit: 'pods', note: component }
+      ctx.emit({ type: 'step.progress', step: 'hosted/version', ...amount })
+    }
+    if (count >= schedulableCount) return true
+
+    const stuck = await monitor.findStuck((client) => readFailuresAt(client, path))
+    const isBlocked = stuck.some(({ kind }) => kind !== 'unschedulable' || unschedulableCount === 0)
+    return isBlocked ? giveUp() : undefined
+  }
+
+  const waitsFor = (): string =>
+    monitor.explain(`Deployment ${hostedNamespace(name)}/${component} to run ${version}`)
+  await until({ waitsFor, everyMs, withinMs: podTimeoutMs, signal: ctx.signal }, poll, giveUp)
 }
 
 const [apiServer, ...otherComponents] = hostedComponents
