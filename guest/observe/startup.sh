@@ -1,9 +1,9 @@
 #!/bin/sh
 # Finds what would fail at the next boot of this machine, and components that do not run what their
 # files say. Runs over SSH and changes nothing.
-# Prints `boot TEXT` and `stale TEXT` for each finding, `manifest PATH BASE64` for each static pod,
-# `process BASE64` with the arguments of each control plane component, `renewing` while the machine
-# renews its certificates, `image NAME` for each image, and `end`.
+# Prints `boot TEXT` and `stale TEXT` for each finding, `process BASE64` with the arguments of each
+# control plane component, `renewing` while the machine renews its certificates, `image NAME` for
+# each image, and `end`.
 #   enabled  units that must start at boot
 #   wanted   units that those start
 #   files    files that must exist
@@ -99,11 +99,6 @@ if has_service kubelet; then
   fi
 
   echo "kubelet $(base64 -w0 /var/lib/kubelet/config.yaml)"
-
-  # The kubelet reads every file whose name does not begin with a dot.
-  for file in /etc/kubernetes/manifests/*; do
-    [ ! -f "$file" ] || echo "manifest $(head -c 100000 "$file" | base64 -w0) $file"
-  done
 
   [ "$(systemctl show --value --property=SubState quorate-certificates.service)" != start ] ||
     echo renewing

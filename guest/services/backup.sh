@@ -21,6 +21,7 @@ start=$CLUSTER-
 problem=$state/backup-problem
 newest=$state/newest-backup
 proven=$state/proven-backup
+mounted=$state/backup-mount
 fail() { echo "$1" | tee "$problem" >&2; exit 1; }
 
 # The folder for temporary files contains keys and Secrets in plain text. A run that was killed or lost its power could not delete it.
@@ -61,6 +62,14 @@ in_folder() {
   [ $? != 124 ] || fail "$FOLDER has not responded for $stall seconds; check its mount"
   return 1
 }
+# require_folder: a network mount that is missing must not be replaced by a local folder. Sets `mount`, the mount point of the folder.
+mount=
+require_folder() {
+  in_folder /usr/local/libexec/quorate/backup-directory "$FOLDER" "$mounted" ||
+    fail "$(sed -n 's/^fault //p' "$work/said" | grep . || tail -n 1 "$work/said")"
+  previous_mount=$mount mount=$(sed -n 's/^mount //p' "$work/said")
+  [ "${previous_mount:-$mount}" = "$mount" ] || fail "the mount of $FOLDER changed during the backup"
+}
 
 # Other clusters with the same name can use the same folder. So names contain the beginning of the fingerprint of the cluster's authority.
 # This file lists it, and those of previous authorities of this cluster.
@@ -74,8 +83,8 @@ bucket() { said=$(/usr/local/libexec/quorate/backup-bucket "$@" 2>&1) || fail "$
 names() {
   case $FOLDER in
     s3://*) bucket names "$start" ;;
-    # A network mount that is missing must not be replaced by a local folder.
-    *) in_folder find "$FOLDER/" -ignore_readdir_race -maxdepth 1 -name "$start*" -printf '%f\n' || fail "the folder $FOLDER does not exist or cannot be read"
+    *) require_folder
+       in_folder find "$FOLDER/" -ignore_readdir_race -maxdepth 1 -name "$start*" -printf '%f\n' || fail "the folder $FOLDER does not exist or cannot be read"
        said=$(sort "$work/said") ;;
   esac
   # The clocks of other machines can differ a little.
@@ -92,7 +101,8 @@ names() {
 put() {
   case $FOLDER in
     s3://*) bucket put "$1" ;;
-    *) # Other machines can be writing theirs.
+    *) require_folder
+       # Other machines can be writing theirs.
        in_folder find "$FOLDER/" -maxdepth 1 -name "$start*-$id.tar.gz.age*.part" -mmin +1440 -delete
        # Flushes each block, so that the progress of a slow disk is seen.
        if in_folder dd if="$1" of="$FOLDER/$1.part" bs=8M oflag=dsync status=none && in_folder mv "$FOLDER/$1.part" "$FOLDER/$1"; then return; fi
@@ -115,6 +125,7 @@ timeOf() { echo "${1#"$start"}" | cut -c1-15 | tr -d T; }
 # can also be the wrong one.
 done_with() {
   echo "$1" > "$newest"
+  printf '%s\n' "$FOLDER" "$mount" > "$mounted.new" && mv "$mounted.new" "$mounted"
   [ -z "$future" ] || fail "$(echo "$future" | tail -n 1) has a later time than this machine and is ignored; find out which machine has a wrong clock and correct it. Delete the backup only if its time is wrong"
   rm -f "$problem"
 }

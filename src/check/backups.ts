@@ -1,6 +1,10 @@
 // Health check of the scheduled etcd backups. Each control plane reports its newest backup, the
 // outcome of its last attempt, and when the schedule was configured (`sinceMs`).
 
+import { formatSshHint } from '../machine/ssh-hint.js'
+import type { Cluster } from '../model/cluster.js'
+import type { BackupDirectoryFault, BackupFacts } from '../observe/live.js'
+import { backupMountPath } from '../render/backup.js'
 import {
   type Check,
   checkFailed,
@@ -8,6 +12,8 @@ import {
   checkUnknown,
   defineCheck,
   type Evaluation,
+  evaluateFindings,
+  findingFailed,
 } from './check.js'
 
 const hourMs = 3_600_000
@@ -24,18 +30,55 @@ const formatAge = (ms: number): string => {
 const warnOverdue = (machine: string, evidence: string): Evaluation =>
   checkFailed('backup-overdue', evidence, { machine, severity: 'warning' })
 
+type MachineFault = BackupDirectoryFault & { machine: string }
+
+/** A new attempt also clears the outcome of the last one. */
+const startBackup = 'systemctl start quorate-backup'
+
+const buildDirectoryHint = (cluster: Cluster, faults: readonly MachineFault[]): string => {
+  const formatCommand = ({ machine, repair }: MachineFault): string =>
+    formatSshHint(cluster, machine, repair ? `${repair} && ${startBackup}` : startBackup)
+
+  const commands = faults.map(formatCommand).join('; ')
+  if (faults.every(({ repair }) => repair)) return commands
+
+  const manualWork = faults.some(({ isUndeclared }) => isUndeclared)
+    ? `mount the share again (or delete ${backupMountPath} to use the local disk)`
+    : 'repair the directory or its share'
+  return `${manualWork}, then: ${commands}`
+}
+
+/** Undefined if every control plane can write to the directory. */
+const evaluateDirectory = (
+  cluster: Cluster,
+  reports: readonly BackupFacts[],
+): Evaluation | undefined => {
+  const faults = reports.flatMap(({ machine, directoryFault }) =>
+    directoryFault ? [{ ...directoryFault, machine }] : [],
+  )
+  if (faults.length === 0) return undefined
+
+  const data = { next: buildDirectoryHint(cluster, faults) }
+  const findings = faults.map(({ machine, reason }) => findingFailed(machine, reason, { data }))
+  return evaluateFindings(findings, 'backup-directory-unusable', '', 'warning')
+}
+
 const recentBackupCheck = defineCheck({
   id: 'backup/recent',
   description: 'the newest scheduled backup is recent',
   needs: ['backups'],
   isAdvisory: true,
   applies: (cluster) => cluster.backup !== undefined,
-  evaluate: ({ backup }, observed, { backups = [] }) => {
+  evaluate: (cluster, observed, { backups = [] }) => {
+    const { backup } = cluster
     const reports = backups.filter(
       ({ sinceMs, outcome }) => sinceMs !== undefined && outcome !== undefined,
     )
     const [firstReport] = reports
     if (!firstReport || !backup) return checkUnknown('no control plane responds')
+
+    const directoryFailure = evaluateDirectory(cluster, reports)
+    if (directoryFailure) return directoryFailure
 
     // A timestamp in the future comes from a wrong clock, so it does not count as the newest
     // backup.
@@ -57,6 +100,11 @@ const recentBackupCheck = defineCheck({
 
     const failure = reports.find((report) => report.outcome !== 'ok')
     if (failure) return warnOverdue(failure.machine, `${age}; ${failure.outcome}`)
+
+    const loss = reports.find((report) => report.vanishedBackup)
+    if (loss) {
+      return warnOverdue(loss.machine, `${loss.vanishedBackup} is no longer in ${backup.folder}`)
+    }
 
     // Allows two intervals, so that one backup may fail, plus an hour, because the machines check
     // only hourly whether a backup is due.

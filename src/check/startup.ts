@@ -1,6 +1,7 @@
 // Health checks that a machine would come back from a reboot as it runs now. The `boot` facts list
 // what would keep it from starting, the `stale` facts what runs differently from its files on disk.
 
+import { formatSshHint } from '../machine/ssh-hint.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Live } from '../observe/live.js'
 import {
@@ -52,6 +53,12 @@ const startupCheck = defineCheck({
   },
 })
 
+const withHint = (cluster: Cluster, { startup = [] }: Live, finding: Finding): Finding => {
+  const repair = startup.find(({ machine }) => machine === finding.name)?.manifestRepair
+  const next = repair ? formatSshHint(cluster, finding.name, repair) : 'quorate plan'
+  return { ...finding, data: { next } }
+}
+
 const upToDateCheck = defineCheck({
   id: 'machines/current',
   description: 'the running components of every machine match their files on disk',
@@ -68,7 +75,7 @@ const upToDateCheck = defineCheck({
     })
 
     return evaluateFindings(
-      findings,
+      findings.map((finding) => withHint(cluster, live, finding)),
       'program-differs-from-files',
       `on ${findings.length} machines`,
     )

@@ -3,6 +3,7 @@ import { readVrrpInstances } from '../doctor/keepalived/instances.js'
 import { type DiscoveredTopology, getNodeInternalIp } from '../doctor/live/topology.js'
 import { listPacemakerAddresses } from '../doctor/pacemaker/hosts.js'
 import { findConfiguredProcess, hasAddress } from '../model/discovery.js'
+import { hasKubelet } from '../observe/stale-nodes.js'
 import type { ReachedHost } from './host.js'
 
 /** Lists the virtual IPs that keepalived, Pacemaker or kube-vip manage. */
@@ -30,9 +31,15 @@ export const identifyHost = (
   const name = (
     findConfiguredProcess(host, 'kubelet')?.flags['hostname-override'] || live.hostname
   ).toLowerCase()
-  const node =
-    api?.nodes?.find(({ metadata }) => metadata.name === name) ??
-    api?.nodes?.find((candidate) => isHostAddress(getNodeInternalIp(candidate)))
+
+  // A renamed machine can leave a stale Node with its host name or its address.
+  const nodes = api?.nodes ?? []
+  const matchingNodes = [
+    ...nodes.filter(({ metadata }) => metadata.name === name),
+    ...nodes.filter((candidate) => isHostAddress(getNodeInternalIp(candidate))),
+  ]
+  const node = matchingNodes.find(hasKubelet) ?? matchingNodes[0]
+
   const etcdUrls =
     findConfiguredProcess(host, 'etcd')?.flags['advertise-client-urls']?.split(',') ?? []
   const interfaceAddresses =

@@ -1,14 +1,66 @@
 import { fallBackTo } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
-import { backupConfigPath } from '../render/backup.js'
+import { guestFile } from '../package.js'
+import { backupConfigPath, backupMountPath } from '../render/backup.js'
 import type { BackupFacts } from './live.js'
+
+/** Long enough for an automount, or a busy file server. */
+const shareTimeoutSeconds = 8
+
+const findField = (output: string, key: string): string | undefined =>
+  new RegExp(`^${key} (.*)$`, 'm').exec(output)?.[1]
+
+const parseDirectoryFacts = (folder: string, output: string): Partial<BackupFacts> => {
+  const lines = output.split('\n')
+  const reason = findField(output, 'fault')
+  const repair = findField(output, 'repair')
+  const vanishedBackup = findField(output, 'vanished')
+
+  // The user creates the directory after applying the file. Until an attempt fails, that is no fault.
+  if (lines.includes('absent') && !vanishedBackup) return {}
+
+  if (reason) {
+    const isUndeclared = lines.includes('undeclared')
+    return { directoryFault: { reason, isUndeclared, ...(repair ? { repair } : {}) } }
+  }
+  if (!lines.includes('end')) {
+    return {
+      directoryFault: { reason: `${folder} has not responded for ${shareTimeoutSeconds} s` },
+    }
+  }
+
+  return vanishedBackup ? { vanishedBackup } : {}
+}
+
+const observeDirectory = async (
+  machine: Pick<Machine, 'sh'>,
+  folder: string,
+  { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
+): Promise<Partial<BackupFacts>> => {
+  const script = guestScript('observe/backup-directory.sh', {
+    config: backupConfigPath,
+    folder,
+    record: backupMountPath,
+    tester: guestFile('services/backup-directory.sh'),
+    seconds: shareTimeoutSeconds,
+  })
+
+  const timeoutMs = deadlineMs + shareTimeoutSeconds * 1000
+  const result = await machine
+    .sh(script, { timeoutMs, ...(signal ? { signal } : {}) })
+    .catch(fallBackTo(undefined))
+
+  return result ? parseDirectoryFacts(folder, result.stdout) : {}
+}
 
 /** Reads the state of the scheduled backups from one control plane. */
 export const observeBackups = async (
   machine: Pick<Machine, 'name' | 'sh'>,
-  { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
+  folder: string | undefined,
+  call: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<BackupFacts> => {
+  const { deadlineMs, signal } = call
   const result = await machine
     .sh(guestScript('observe/last-backup.sh', { config: backupConfigPath }), {
       timeoutMs: deadlineMs,
@@ -16,16 +68,20 @@ export const observeBackups = async (
     })
     .catch(fallBackTo(undefined))
 
-  const readField = (key: string): string | undefined =>
-    new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
+  const readField = (key: string): string | undefined => findField(result?.stdout ?? '', key)
 
   const since = readField('since')
   const newest = readField('newest')
   const testRestore = readField('proven')
   const outcome = readField('outcome')
 
+  // A second call, so that a machine that is off fails within the short timeout.
+  const directoryFacts =
+    since && folder?.startsWith('/') ? await observeDirectory(machine, folder, call) : {}
+
   return {
     machine: machine.name,
+    ...directoryFacts,
     ...(since ? { sinceMs: Number(since) * 1000 } : {}),
     ...(newest ? { newestMs: Number(newest) * 1000 } : {}),
     ...(testRestore ? { testRestoreMs: Number(testRestore) * 1000 } : {}),

@@ -54,6 +54,8 @@ export interface StartupFacts {
   boot?: string[]
   /** Components whose running state differs from their files on disk. */
   stale?: string[]
+  /** The shell script that removes its stray manifests, if it has any. */
+  manifestRepair?: string
   /** A shutdown would not wait for its pods. */
   isAbrupt?: true
   error?: string
@@ -96,6 +98,18 @@ export interface BackupFacts {
   testRestoreMs?: number
   /** `ok`, or the reason why the last attempt failed. */
   outcome?: string
+  /** Why the directory cannot take a backup now. */
+  directoryFault?: BackupDirectoryFault
+  /** The name of the newest backup, if neither it nor a later one is in the directory. */
+  vanishedBackup?: string
+}
+
+export interface BackupDirectoryFault {
+  reason: string
+  /** A shell script that repairs it. */
+  repair?: string
+  /** A mount is missing that neither /etc/fstab nor a unit declares. */
+  isUndeclared?: boolean
 }
 
 /** Results of several connections from a node to the API, on the same path as its own clients. */

@@ -18,18 +18,15 @@ import { sysctlPath } from '../render/sysctl.js'
 import { kubeletConfigPath } from '../render/worker-kubelet.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import type { StartupFacts } from './live.js'
+import {
+  findStrayManifests,
+  getManifestPath,
+  listStaticPods,
+  parseManifestFiles,
+} from './stray-manifests.js'
 
 const isNode = ({ roles }: MachineSpec): boolean =>
   roles.includes('control-plane') || roles.includes('worker')
-
-const listStaticPods = (machine: MachineSpec): string[] => {
-  if (!machine.roles.includes('control-plane')) return []
-
-  const components = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
-  return hasEtcdPod(machine) ? ['etcd', ...components] : components
-}
-
-const getManifestPath = (name: string): string => `/etc/kubernetes/manifests/${name}.yaml`
 
 const etcdDirectories = ['/var/lib/etcd', '/var/lib/etcd/member', '/var/lib/etcd/member/wal']
 
@@ -98,6 +95,7 @@ const buildScript = (cluster: Cluster, machine: MachineSpec): string => {
     isNode(machine)
       ? guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh')
       : '',
+    isNode(machine) ? guestScript('observe/manifests.sh') : '',
     guestScript('observe/startup.sh', {
       enabled: [
         ...enabledServices.map((name) => `${name}.service`),
@@ -115,7 +113,6 @@ const buildScript = (cluster: Cluster, machine: MachineSpec): string => {
 }
 
 interface Manifest {
-  metadata?: { name?: string; namespace?: string }
   spec?: { containers?: { image?: string; command?: unknown[]; args?: unknown[] }[] }
 }
 
@@ -200,13 +197,6 @@ const inspectStaticPods = (
 
   for (const name of listStaticPods(machine)) {
     const path = getManifestPath(name)
-    for (const { path: otherPath, pod } of manifests) {
-      const isSamePod = pod?.metadata?.name === name && pod.metadata.namespace === 'kube-system'
-      if (isSamePod && otherPath !== path) {
-        stale.push(`${otherPath} also declares ${name}, and the kubelet may run either`)
-      }
-    }
-
     const manifest = manifests.find((candidate) => candidate.path === path)
     const container = manifest?.pod?.spec?.containers?.[0]
     if (!container?.image) {
@@ -273,10 +263,14 @@ export const parseStartup = (
   const requiredImages = needsPauseImage ? [pauseImage, ...staticPods.images] : staticPods.images
   boot.push(...findMissingImages(cluster, requiredImages, getValues(lines, 'image')))
 
+  const stale = [...getValues(lines, 'stale'), ...staticPods.stale]
+  const strays = findStrayManifests(parseManifestFiles(text), listStaticPods(machine))
+
   return {
     machine: machine.name,
     boot: [...new Set(boot)],
-    stale: [...getValues(lines, 'stale'), ...staticPods.stale],
+    stale: strays ? [strays.evidence, ...stale] : stale,
+    ...(strays ? { manifestRepair: strays.repair } : {}),
     ...(lines.includes('abrupt') ? { isAbrupt: true } : {}),
   }
 }

@@ -15,6 +15,8 @@ export const backupTimer = 'quorate-backup.timer'
 export const backupConfigPath = '/etc/quorate/backup'
 /** Address and credentials of the server for `s3://`, for curl. */
 export const backupServerPath = '/etc/quorate/backup-server'
+/** Where guest/services/backup.sh records the mount point that held the last backup. */
+export const backupMountPath = '/var/lib/quorate/backup-mount'
 
 /**
  * Files that the user has put on the control planes and named in API server flags, by flag. Without
@@ -89,6 +91,11 @@ export const backupFiles = (
   {
     path: `${libexec}/backup-bucket`,
     content: guestFile('services/backup-bucket.sh'),
+    mode: 0o755,
+  },
+  {
+    path: `${libexec}/backup-directory`,
+    content: guestFile('services/backup-directory.sh'),
     mode: 0o755,
   },
   { path: backupConfigPath, content: renderSettings(cluster, members, lab ? 'lab' : 'hosts') },

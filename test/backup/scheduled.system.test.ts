@@ -66,9 +66,11 @@ const run = async (
     .replace('/etc/kubernetes/encryption-keys.json', tempPath('encryption-keys.json'))
     .replace('/var/lib/quorate', tempPath('state'))
     .replaceAll('/etc/quorate', tempPath('etc'))
+    .replace('/usr/local/libexec/quorate/backup-directory', `sh ${tempPath('backup-directory')}`)
     .replace('/proc/uptime', tempPath('uptime'))
 
   writeFileSync(tempPath('backup'), script)
+  writeFileSync(tempPath('backup-directory'), guestFile('services/backup-directory.sh'))
   const settings = {
     FOLDER: tempPath('folder'),
     EVERY_HOURS: '6',
@@ -350,6 +352,14 @@ for i in 1 2 3 4 5; do read -r _ <&8; [ $i != 5 ] || rm ${tempPath('slow')}; ech
     writeFileSync(tempPath('state', 'backup-problem'), '')
     writeFileSync(tempPath('backup'), '')
     expect(await observeLastBackup()).toContain('outcome the last backup failed')
+  })
+
+  it('is not written to the local disk if the last one was on a mount', async () => {
+    writeFileSync(tempPath('state', 'backup-mount'), `${tempPath('folder')}\n${root}\n`)
+
+    expect((await run()).exit).toBe(1)
+    expect(listStoredFiles()).toEqual([])
+    expect(await observeLastBackup()).toContain('is not mounted, but was at the last backup')
   })
 
   it('does not fill the disk, and leaves no keys behind', async () => {

@@ -1,6 +1,9 @@
+import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
+import { parse, stringify } from 'yaml'
 import { renderInitialClusterFile } from '../../src/config/init.js'
 import { clusters } from '../e2e/clusters.js'
+import { followHints, staleNode } from '../e2e/leftovers.js'
 
 const name = 't-truth'
 const { write, run, ok, kubectl, ssh } = clusters(name)
@@ -12,6 +15,12 @@ const text = renderInitialClusterFile({
   zones: 1,
 })
 const file = write(name, text)
+
+/** Rewrites the cluster file with further fields of `spec`. */
+const writeWith = (fields: object): string => {
+  const document = parse(text)
+  return write(name, stringify({ ...document, spec: { ...document.spec, ...fields } }))
+}
 
 /** The evidence of the checks that do not pass, by id. */
 const readFailures = async () => {
@@ -28,6 +37,73 @@ describe('check', () => {
   it('passes for a new cluster', async () => {
     await ok(['up', file])
     expect(await readFailures()).toEqual({})
+  })
+
+  it('passes after the hints of a change that leftovers would have stopped halfway', async () => {
+    const copy = `${manifests}/the old one`
+    const pid = await ssh(file, 'cp-1', `cp ${manifests}/etcd.yaml '${copy}'; pidof etcd`)
+    await kubectl(file, 'create', '-f', write('stale-node', JSON.stringify(staleNode)))
+    await expect
+      .poll(async () => (await kubectl(file, 'get', 'pods', '-A', '-o', 'wide')).out, waitOptions)
+      .toMatch(/kube-proxy.*w-old/)
+    expect((await ok(['up', file])).err).toMatch(/warning Q4436.*warning Q4456/s)
+
+    const changedFile = writeWith({
+      etcd: { extraArgs: { 'log-level': 'warn' } },
+      kubeProxy: { config: { configSyncPeriod: '20m' } },
+    })
+    const { err } = await run(['up', changedFile])
+    writeWith({})
+    expect(err).toMatch(/error Q4436.*the old one.*error Q4456.*w-old/s)
+
+    await followHints(err, ok)
+    await expect.poll(readFailures, waitOptions).toEqual({})
+    expect(await ssh(file, 'cp-1', 'pidof etcd')).toBe(pid)
+  })
+
+  it('names a backup share that is not mounted, and passes after its hint', async () => {
+    const recipients = [await identityToRecipient(await generateX25519Identity())]
+    await ok(['up', writeWith({ backup: { folder: '/mnt/link', recipients } })])
+    await ssh(
+      file,
+      'cp-1',
+      'mkdir -p /mnt/the-nas/prod /srv/nas/prod; ln -s the-nas/prod /mnt/link',
+    )
+
+    const expectRepair = async (
+      script: string,
+      reason: string,
+      manualWork = ':',
+    ): Promise<void> => {
+      await ssh(file, 'cp-1', `set -e; systemctl reset-failed; ${script}`)
+      const { out, err } = await run(['check', file])
+      expect(out + err).toContain(reason)
+      expect(await ssh(file, 'cp-1', '! systemctl start quorate-backup && ls /mnt/link/')).toBe('')
+
+      await ssh(file, 'cp-1', manualWork)
+      await followHints(out + err, ok)
+      expect(await readFailures()).toEqual({})
+    }
+
+    const unit = `'/etc/systemd/system/mnt-the\\x2dnas.mount'`
+    const unitText = '[Mount]\nWhat=/srv/nas\nWhere=/mnt/the-nas\nOptions=bind'
+    const unmount = 'umount /mnt/the-nas; systemctl daemon-reload'
+    const reason = '/mnt/the-nas, which holds /mnt/link, is not mounted'
+
+    await expectRepair('echo /srv/nas /mnt/the-nas none bind,nofail >> /etc/fstab', reason)
+    await expectRepair(
+      `sed -i /the-nas/d /etc/fstab; echo '${unitText}' > ${unit}; ${unmount}`,
+      reason,
+    )
+    await expectRepair(
+      `rm ${unit}; ${unmount}`,
+      'but was at the last backup',
+      'rm /var/lib/quorate/backup-mount',
+    )
+
+    await ssh(file, 'cp-1', 'rm /mnt/link/*')
+    expect((await readFailures())['backup/recent']).toContain('is no longer in /mnt/link')
+    await ok(['up', writeWith({})])
   })
 
   it('names the binaries and images that somebody has removed, and passes after up has restored them', async () => {

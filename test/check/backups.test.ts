@@ -30,6 +30,21 @@ const evaluate = (...backups: Partial<BackupFacts>[]): string => {
 }
 
 describe('the backup check', () => {
+  it.each([
+    [{ repair: 'mount /mnt' }, /^quorate ssh --file demo cp-1 -- 'mount \/mnt && .*; .* cp-2 /],
+    [{ isUndeclared: true }, /^mount the share again .*backup-mount/],
+    [{}, /^repair the directory/],
+  ])('fails despite a recent backup if the directory is not usable: %j', (fault, hint) => {
+    const report = { sinceMs: hoursAgo(9), newestMs: hoursAgo(1), outcome: 'ok' }
+    const directoryFault = { reason: 'unusable', ...fault }
+    const backups = ['cp-1', 'cp-2'].map((machine) => ({ ...report, machine, directoryFault }))
+
+    expect(backupChecks[0]?.evaluate(cluster, observed, { backups }).problem).toMatchObject({
+      code: 'Q5966',
+      data: { next: expect.stringMatching(hint) },
+    })
+  })
+
   it('passes while a backup is recent, or none is due yet', () => {
     const newestMs = hoursAgo(12)
     expect(evaluate({ sinceMs: hoursAgo(100), newestMs }, {})).toBe(

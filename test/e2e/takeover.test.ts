@@ -1,15 +1,40 @@
 import { beforeAll, expect, it } from 'vitest'
-import { ownersCluster } from '../foreign/owner.js'
+import { ownersCluster, waitOptions } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
+import { followHints, staleNode } from './leftovers.js'
 
 /**
  * The shortest takeover: one control plane and one worker from kubeadm, with an application.
  * test/changes/ has the longer ones.
  */
-const { start, ok, expectUndisturbed, sh } = ownersCluster('pair', 't-takeover', bundled)
+const { start, ok, run, kubectl, expectUndisturbed, sh } = ownersCluster(
+  'pair',
+  't-takeover',
+  bundled,
+)
 const file = 'shop.yaml'
 
 beforeAll(start)
+
+it('names a copy of a manifest and a stale Node before any change, with hints that work', async () => {
+  const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
+  const apiServerPid = await sh('cp-1', `cp ${manifest} ${manifest}.bak; pgrep -x kube-apiserver`)
+  await sh('cp-1', `echo '${JSON.stringify(staleNode)}' | kubectl create -f -`)
+  await expect
+    .poll(() => kubectl('get pods -A --field-selector spec.nodeName=w-old'), waitOptions)
+    .toContain('kube-proxy')
+
+  const adoption = await run(['adopt', 'root@cp-1', '--name', 'shop'])
+  expect(adoption.err).toMatch(/warning Q4436.*yaml\.bak.*Q4456.*w-old \(has the address of w-1/s)
+
+  const { err } = await run(['apply', file])
+  expect(err).toMatch(/error Q4436.*error Q4456.*kube-proxy could not complete/s)
+
+  await followHints(err, (args) => ok(...args))
+  await expect.poll(() => sh('cp-1', 'curl -s 127.0.0.1:10248/healthz'), waitOptions).toBe('ok')
+  expect(JSON.parse(await ok('plan', file, '-o', 'json')).refusals).toEqual([])
+  expect(await sh('cp-1', 'pgrep -x kube-apiserver')).toBe(apiServerPid)
+})
 
 it('takes over a kubeadm cluster without a restart of its application', async () => {
   const readApiServerPid = (): Promise<string> => sh('cp-1', 'pgrep -x kube-apiserver')

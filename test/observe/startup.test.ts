@@ -11,7 +11,7 @@ const base64 = (text) => Buffer.from(text).toString('base64')
 
 const manifest = (name, file = `${name}.yaml`) => {
   const containers = [{ image: `registry.k8s.io/${name}:1`, command: [name, '--a=1'] }]
-  const pod = { metadata: { name, namespace: 'kube-system' }, spec: { containers } }
+  const pod = { kind: 'Pod', metadata: { name, namespace: 'kube-system' }, spec: { containers } }
   return `manifest ${base64(JSON.stringify(pod))} /etc/kubernetes/manifests/${file}`
 }
 

@@ -41,6 +41,7 @@ const kubeadm = [
   '/etc/systemd/system/quorate-backup.timer',
   '/usr/local/libexec/quorate/backup',
   '/usr/local/libexec/quorate/backup-bucket',
+  '/usr/local/libexec/quorate/backup-directory',
   '/etc/systemd/system/quorate-certificates.service',
   '/etc/systemd/system/quorate-certificates.timer',
   '/usr/local/libexec/quorate/reload-kubeconfigs',

@@ -3,6 +3,7 @@ import { certificateExpiryRule, certificateMissingName } from './certificates.js
 import { nodeHasVirtualIp, oneLoadBalancer, virtualIpHolders } from './endpoint.js'
 import { keysDiffer } from './keys.js'
 import { outdatedEndpointRecord } from './kubeadm-records.js'
+import { strayManifest } from './manifests.js'
 import { pinnedComponent, pinnedUser } from './pinned.js'
 import { dnsOnOneNode, quorumInOneZone, tooFewControlPlanes } from './placement.js'
 import { componentNotRunning } from './services.js'
@@ -23,6 +24,7 @@ export const liveRules: readonly Rule[] = [
   certificateMissingName,
   keysDiffer,
   componentNotRunning,
+  strayManifest,
 ].map((rule) => ({
   ...rule,
   check: (site) => (site.discovery.api || hasLiveHosts(site.discovery) ? rule.check(site) : []),

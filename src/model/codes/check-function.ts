@@ -83,7 +83,7 @@ To install everything on the machine again:
   ),
   'Q5955 program-differs-from-files': defineCheckProblem(
     'Running component differs from its files',
-    'quorate plan',
+    '{next}',
     `A component reads its files when it starts, so this change takes effect at an unplanned time,
 such as the next crash. Undo the change, or restart the component, on one machine at a time:
   quorate ssh NAME -- systemctl restart UNIT
@@ -91,5 +91,15 @@ such as the next crash. Undo the change, or restart the component, on one machin
 The kubelet reads every file in /etc/kubernetes/manifests, whatever its extension. Keep copies of
 manifests elsewhere. If a static pod is not running, read its log:
   quorate ssh NAME -- 'tail -n 30 /var/log/pods/kube-system_COMPONENT-*/*/*.log'`,
+  ),
+  'Q5966 backup-directory-unusable': defineCheckProblem(
+    'Backup directory is not usable',
+    '{next}',
+    `The share that holds spec.backup.folder is not mounted, does not respond, or is read-only.
+Scheduled backups fail meanwhile, instead of filling the local disk. A mount is expected if /etc/fstab
+or an enabled unit declares it, or if the last backup was on it.
+
+To keep backups on the local disk, change spec.backup.folder. To keep the path too, remove the mount
+from /etc/fstab or disable its unit, and delete /var/lib/quorate/backup-mount.`,
   ),
 } satisfies CodeEntries

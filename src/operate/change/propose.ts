@@ -6,6 +6,7 @@ import type { CommandOptions, Permissions } from '../options.js'
 import type { Proposal } from './command.js'
 import type { ChangeContext } from './context.js'
 import { runPlanGuards } from './guards.js'
+import { planWithObstacles } from './obstacles.js'
 
 /** A plan with all reasons to refuse it: those of the guards, and the command's own. */
 type GuardedPlan = Plan & { refusals: Problem[] }
@@ -22,12 +23,17 @@ export const planProposal = async <Options extends CommandOptions & Permissions>
   const { baseline, options } = context
   const problems = (await validate?.(context)) ?? []
 
-  const guard = (unguardedPlan: Plan): GuardedPlan => ({
-    ...unguardedPlan,
-    refusals: runPlanGuards(baseline, { ...unguardedPlan, refusals: problems }, options),
-  })
+  const guard = (unguardedPlan: Plan): GuardedPlan => {
+    const refusals = [...problems, ...(unguardedPlan.refusals ?? [])]
+    return {
+      ...unguardedPlan,
+      refusals: runPlanGuards(baseline, { ...unguardedPlan, refusals }, options),
+    }
+  }
 
-  if (plan && baseline.served && problems.length === 0) return guard(await plan(context))
+  if (plan && baseline.served && problems.length === 0) {
+    return guard(await planWithObstacles(context, plan))
+  }
 
   const cluster = baseline.cluster.name
   const emptyPlan = guard({ v: 1, cluster, stages: [], steps: [], batches: [] })
@@ -35,7 +41,7 @@ export const planProposal = async <Options extends CommandOptions & Permissions>
 
   // The real command ends with the refusals found so far, so nothing in the steps may hide them.
   try {
-    return withRefusalsFirst(guard(await plan(context)), emptyPlan.refusals)
+    return withRefusalsFirst(guard(await planWithObstacles(context, plan)), emptyPlan.refusals)
   } catch (error) {
     if (emptyPlan.refusals.length === 0 || options.signal.aborted) throw error
 

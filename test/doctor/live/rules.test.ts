@@ -4,6 +4,7 @@ import { discoverEndpoint } from '../../../src/discover/endpoint.js'
 import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestCa } from '../../client/support/certificates.js'
+import { manifestFile } from '../../observe/manifest-file.js'
 import {
   encryption,
   healthyDiscovery,
@@ -210,6 +211,17 @@ const cases: Record<string, [(discovery) => unknown, ...string[]]> = {
   'kubeadm has recorded a previous endpoint': [
     (discovery) => recordEndpoint(discovery, `${ip(11)}:6443`),
     'warning outdated-endpoint-record',
+  ],
+  'a manifest has a copy beside it': [
+    (discovery) =>
+      getHost(discovery, 'cp-1').files.push(
+        manifestFile('kube-scheduler'),
+        manifestFile('kube-scheduler', 'kube-scheduler.yaml.bak'),
+      ),
+    'warning stray-manifest cp-1',
+  ],
+  'the only manifest has another name': [
+    (discovery) => getHost(discovery, 'cp-1').files.push(manifestFile('etcd', 'etcd.manifest')),
   ],
   'a node has the virtual IP': [
     (discovery) => Object.assign(discovery.api.nodes[3].status.addresses[0], { address: ip(10) }),

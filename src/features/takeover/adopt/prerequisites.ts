@@ -18,6 +18,8 @@ import {
   findRunningProcess,
 } from '../../../model/discovery.js'
 import { pkiDir } from '../../../model/managed-file.js'
+import { hasKubelet } from '../../../observe/stale-nodes.js'
+import { findStrayManifests } from '../../../observe/stray-manifests.js'
 import { oldestReleases } from '../../../preflight/rules/system.js'
 import { type Draft, type Host, listHostsWithRole, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
@@ -127,10 +129,16 @@ const checkNodesReachable = ({ discovery, obstacles }: Draft): void => {
   )
 
   for (const { name, address, reason } of unreachableNodes ?? []) {
+    const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === name)
+    const hint =
+      node && !hasKubelet(node)
+        ? `start the machine. If it is gone, its Node blocks rollouts: kubectl delete node ${name}`
+        : 'allow the same login there, or remove the machine from the cluster'
+
     obstacles.push({
       machine: name,
       what: `quorate cannot log in at ${address}: ${reason}`,
-      next: 'allow the same login there, or remove the machine from the cluster',
+      next: hint,
     })
   }
 }
@@ -238,7 +246,19 @@ const checkControlPlanes = (draft: Draft, version: string): void => {
   for (const host of controlPlaneHosts) {
     const refuse = createObstacleReporter(draft, host)
 
+    // The settings are read from the files with kubeadm's names.
+    const missingPods = (['etcd', ...flaggedComponents] as const).filter(
+      (pod) => !findStaticPodManifest(host, pod),
+    )
+    const renamed = findStrayManifests(
+      host.files,
+      missingPods.map((pod) => staticPods[pod]),
+    )
+    if (renamed) refuse(renamed.evidence, `run there as root: ${renamed.repair}`)
+
     for (const pod of flaggedComponents) {
+      if (renamed?.originals.includes(manifestPath(pod))) continue
+
       const image = findStaticPodManifest(host, pod)?.container.image
       if (!image) {
         refuse(`it has no valid ${manifestPath(pod)}`, 'repair the control plane with kubeadm')

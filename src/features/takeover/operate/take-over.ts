@@ -46,6 +46,7 @@ import {
 } from '../adopt/cluster-file.js'
 import type { Obstacle, SideFile } from '../adopt/draft.js'
 import { listFlagFiles } from '../adopt/flag-files.js'
+import { findLeftovers } from '../adopt/leftovers.js'
 import { findStaticPodManifest } from '../adopt/manifest.js'
 import { findInstallerObstacles } from '../adopt/prerequisites.js'
 import { prepareTakeover } from './prepare.js'
@@ -294,6 +295,10 @@ export const takeOverDiscovered = async (
     if (!(await adoptCAs(state.pki, cas.files))) await replaceCAs(state.pki, cas.files)
     await prepareTakeover(cluster as Cluster, request)
     await forgetObserved(state)
+
+    for (const warning of findLeftovers(discovery, cluster as Cluster)) {
+      request.emit({ type: 'warned', problem: warning })
+    }
 
     const { by, at, generation } = (await readApplied(state)) as ChangeRecord
     return {
