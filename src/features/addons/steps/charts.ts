@@ -23,6 +23,7 @@ import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { amendRelease, findRelease } from '../client.js'
 import { describeUnreadyRelease } from '../observe.js'
 import { applyOverDefaults, applyWithRetries } from './apply.js'
+import { changeBrokenWebhooks } from './broken-webhooks.js'
 import { hasSecrets } from './chart-input.js'
 import { type ManagedRelease, type ReleaseReview, reviewRelease } from './chart-review.js'
 import { readManifests, upgradeFlags } from './desired.js'
@@ -170,6 +171,22 @@ const protectFromDeletion = async (
   }
 }
 
+const changeBrokenChartWebhooks = (
+  ctx: StepContext,
+  release: RecordedRelease,
+  { existing = [], departure, differences = [] }: ReleaseReview,
+): Promise<void> => {
+  // helm keeps some of the objects that leave a chart.
+  const isDeleted = (live: KubernetesObject): boolean =>
+    differences.some(({ of, action }) => action === 'delete' && of === formatObjectName(live))
+
+  const changes = [
+    ...existing.map(({ live, declared }) => ({ live, desired: declared })),
+    ...(departure?.leaving ?? []).filter(isDeleted).map((live) => ({ live })),
+  ]
+  return changeBrokenWebhooks(ctx, formatObjectName(release), changes, release.metadata.namespace)
+}
+
 const reconcileRelease = async (
   ctx: StepContext,
   managedRelease: ManagedRelease,
@@ -205,6 +222,7 @@ const reconcileRelease = async (
     objects: existing.filter(({ arrives }) => arrives).map(({ declared }) => declared),
   })
   await setAsideObjects(ctx, existing)
+  await changeBrokenChartWebhooks(ctx, release, review)
 
   const attempt = { revision: (revisions[0]?.revision ?? 0) + 1, digest: input?.digest ?? '' }
   const pendingRecord = {

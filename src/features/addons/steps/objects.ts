@@ -36,6 +36,7 @@ import {
   getAddonTimeoutSeconds,
   groupIntoWaves,
 } from './apply.js'
+import { changeBrokenWebhooks } from './broken-webhooks.js'
 import { getJobRunKey, isJob, type JobRuns, readJobRuns, unfinishedMarker } from './jobs.js'
 import { findRemovalLosses, requireLossesAccepted } from './losses.js'
 import {
@@ -282,7 +283,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     return { state: 'todo', reason: 'no API server responds', differences }
   },
   run: async (ctx) => {
-    const { reviews, record, previous, kept, arriving, runs, complete, losses } =
+    const { reviews, record, previous, kept, arriving, leaving, runs, complete, losses } =
       await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
     const saveRecord = async (objects: KubernetesObject[]): Promise<void> =>
       applyWithRetry(
@@ -293,6 +294,10 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
 
     requireLossesAccepted(ctx, losses)
     await setAsideObjects(ctx, reviews)
+    await changeBrokenWebhooks(ctx, set.name, [
+      ...reviews.map(({ live, applied }) => ({ live, desired: applied })),
+      ...leaving.map((live) => ({ live })),
+    ])
     await takeOverObjects(ctx, set.name, { objects: arriving })
 
     const desired = [

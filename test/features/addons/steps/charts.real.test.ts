@@ -15,7 +15,7 @@ import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { ApiServer } from '../../../client/support/api-server.js'
 import { EtcdCluster } from '../../../client/support/etcd-cluster.js'
 import { findHelm } from '../../../in-use/helm.js'
-import { catchProblem, createAddonContext, objects } from '../support/addons.js'
+import { blockSecrets, catchProblem, createAddonContext, objects } from '../support/addons.js'
 
 describe('charts, with the real helm and a real API server without controllers', () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-charts-'))
@@ -60,6 +60,7 @@ describe('charts, with the real helm and a real API server without controllers',
       'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: settings }\ndata: { text: {{ quote .Values.app.text }} }\n',
       `{{ if .Values.claim }}\n${stringify(objects.claim('{{ .Values.claim }}'))}{{ end }}\n`,
       `{{ if .Values.web }}\n${stringify(objects.deployment)}{{ end }}\n`,
+      `{{ if .Values.guards }}\n${stringify(objects.webhook('{{ .Values.guards }}'))}{{ end }}\n`,
       '{{ if .Values.fail }}{{ fail (print "no " .Values.app.text) }}{{ end }}\n',
     ]
 
@@ -80,6 +81,18 @@ describe('charts, with the real helm and a real API server without controllers',
     await server?.stop()
     await etcd?.stop()
     rmSync(dir, { recursive: true })
+  })
+
+  it.each([
+    ['corrected', { values: { guards: 'services' } }],
+    ['removed', undefined],
+  ])('can be %s while their webhook rejects all Secrets', async (_, chart) => {
+    await apply(ctx({ values: { guards: 'pods' } }))
+    await blockSecrets(server, 'helm')
+
+    await apply(ctx(chart))
+
+    expect(await plan(ctx(chart))).toMatchObject({ state: 'done' })
   })
 
   it('are installed, upgraded and repaired as the plan shows, and need no helm while they are up to date', async () => {

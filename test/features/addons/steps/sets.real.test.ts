@@ -10,7 +10,7 @@ import { nodes } from '../../../../src/model/cluster.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { ApiServer, apiServerBinary } from '../../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
-import { catchProblem, createAddonContext, objects } from '../support/addons.js'
+import { blockSecrets, catchProblem, createAddonContext, objects } from '../support/addons.js'
 
 const { configMap, claim, secret, crd, widget, deployment, namespace } = objects
 
@@ -51,6 +51,28 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await server?.stop()
       await etcd?.stop()
       rmSync(dir, { recursive: true })
+    })
+
+    it.each([
+      ['corrected', [objects.webhook('services')]],
+      ['removed', []],
+    ])('are applied while their webhook rejects all Secrets, if it is %s', async (_, webhooks) => {
+      await apply(withObjects([objects.webhook('pods')]))
+      await blockSecrets(server, undefined)
+
+      const repair = withObjects([...webhooks, secret('new')])
+      await apply(repair)
+
+      expect(await plan(repair)).toEqual({ state: 'done' })
+      expect(await exists(objects.webhook())).toBe(webhooks.length > 0)
+    })
+
+    it('keep a removed webhook in force if it rejects none of their writes, and they fail', async () => {
+      await apply(withObjects([objects.webhook('pods')]))
+
+      await catchProblem(apply(withObjects([configMap('Invalid_Name')])))
+
+      expect(await exists(objects.webhook())).toBe(true)
     })
 
     it('are created, changed and deleted as the plan shows', async () => {

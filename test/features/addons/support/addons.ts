@@ -1,3 +1,4 @@
+import { expect } from 'vitest'
 import { fakeFleet } from '../../../../src/machine/fake.js'
 import { demo } from '../../../demo.js'
 
@@ -38,6 +39,25 @@ export const objects = {
     object('v1', 'PersistentVolumeClaim', name, undefined, {
       spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } },
     }),
+  /** Fails closed for these resources, and has no Service. */
+  webhook: (...resources) =>
+    object(
+      'admissionregistration.k8s.io/v1',
+      'ValidatingWebhookConfiguration',
+      'policy',
+      undefined,
+      {
+        webhooks: [
+          {
+            name: 'policy.example.com',
+            admissionReviewVersions: ['v1'],
+            sideEffects: 'None',
+            clientConfig: { service: { namespace: 'default', name: 'policy' } },
+            rules: [{ operations: ['*'], apiGroups: [''], apiVersions: ['v1'], resources }],
+          },
+        ],
+      },
+    ),
   widget: (name, namespace = undefined) => object('example.com/v1', 'Widget', name, namespace),
   crd: object(
     'apiextensions.k8s.io/v1',
@@ -66,4 +86,17 @@ export const objects = {
       template: { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'web' }] } },
     },
   }),
+}
+
+/** Extends the webhook to Secrets in the name of its add-on, and waits until it rejects them. */
+export const blockSecrets = async ({ client }, manager) => {
+  const webhook = objects.webhook('pods', 'secrets')
+  const { labels, annotations } = (await client.get(await client.getObjectPath(webhook))).metadata
+  await client.apply({ ...webhook, metadata: { name: 'policy', labels, annotations } }, { manager })
+
+  await expect
+    .poll(() => client.apply(objects.secret('x'), { dryRun: true }).catch(({ text }) => text), {
+      timeout: 30_000,
+    })
+    .toContain('failed calling webhook')
 }
