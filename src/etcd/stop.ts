@@ -1,5 +1,6 @@
 // Protects the quorum and avoids an election before an etcd member is stopped or restarted.
 
+import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import { etcdMachines, getTopology, quorumSize } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
@@ -63,6 +64,13 @@ const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
   return voters.every((voter) => isHealthyVoter(voter) && voter.status?.alarms.length === 0)
 }
 
+/** A member that is only slow or cut off may still vote, so only a closed port counts. */
+const isMemberStopped = async ({ etcd }: EtcdAccess, machine: string): Promise<boolean> => {
+  const client = etcd.find((member) => member.machine === machine)?.client
+  const failure = await client?.status({ deadlineMs: 2000 }).then(() => undefined, describeError)
+  return failure === 'connection refused'
+}
+
 /** Waits until every etcd machine in the cluster file has a voting member. */
 const waitForJoiningMembers = (access: EtcdAccess, machine: string): Promise<true> =>
   retryEtcdOperation(access, machine, 'waiting for the members that join', async () => {
@@ -92,6 +100,10 @@ export const requireQuorumWithoutMember = async (
   if (!(await access.inService())) return undefined
 
   const initialList = await readMemberList(access)
+
+  // Without a quorum, restarting a stopped member loses nothing, and may be the repair.
+  if (!initialList && willRestart && (await isMemberStopped(access, machine))) return undefined
+
   const member = initialList && findMachineMember(initialList.members, spec)
   if (initialList) {
     if (!member || member.isLearner) return undefined

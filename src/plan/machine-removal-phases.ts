@@ -16,6 +16,17 @@ export const stayingChecks: readonly string[] = [
 ]
 
 /**
+ * The checks before a removal while the endpoint is down. A load balancer that leaves may be the
+ * cause, so it is enough that the others can take over. Nodes become Ready only after that.
+ */
+export const listChecksWithoutEndpoint = (leaving: readonly MachineSpec[]): readonly string[] => {
+  const areBalancers = leaving.every(({ roles }) => roles.every((role) => role === 'balancer'))
+  if (!areBalancers) return stayingChecks
+
+  return stayingChecks.filter((id) => id !== 'endpoint/answers' && id !== 'nodes/ready')
+}
+
+/**
  * Phases that remove machines from the cluster. They run before the phases of the remaining
  * machines, which delete the routes, API servers and etcd votes of removed machines.
  *

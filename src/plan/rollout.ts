@@ -6,7 +6,7 @@ import { groupBy } from '../base/group-by.js'
 import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, etcdMachines, type MachineSpec, workers } from '../model/cluster.js'
 import { type Slot, sortByDependencies } from './expand.js'
-import { type Rollout, selectGateChecks } from './phases.js'
+import { apiMachinesAlone, type Rollout, selectGateChecks } from './phases.js'
 
 /** State of a cluster in service before a change. */
 export interface ServingState {
@@ -40,6 +40,11 @@ export interface ServingState {
   versionChange?: 'upgrade' | 'downgrade'
   /** Pod checks that pass now. They must still pass before each batch. */
   passingChecks?: readonly string[]
+  /**
+   * Failing checks that the change of a machine may repair, by machine. Its gate does not wait for
+   * them, and it changes before the machines whose gates do.
+   */
+  waivedChecks?: ReadonlyMap<string, readonly string[]>
   /** The change replaces the API endpoint, so endpoint checks cannot pass while it runs. */
   replacesEndpoint: boolean
   /**
@@ -105,6 +110,51 @@ const sortApiMachines = (machines: readonly MachineSpec[], state: ServingState):
   )
 }
 
+/** Whether a machine may change before its turn: no kubelet may be newer than an API server. */
+const mayChangeEarly = (machine: MachineSpec, state: ServingState): boolean => {
+  if (isUnobserved(machine.name, state)) return false
+
+  const isNode = hasApiServer(machine) || machine.roles.includes('worker')
+  if (!isNode) return true
+  if (state.nodesFirst) return false
+
+  return !state.versionChange || hasApiServer(machine)
+}
+
+/**
+ * The batches that may repair the cluster. Unhealthy workers follow the endpoint, because they
+ * cannot recover without it.
+ */
+const buildRepairBatches = (
+  machines: readonly MachineSpec[],
+  gate: readonly string[],
+  state: ServingState,
+): RolloutBatch[] => {
+  const unhealthyMachines = machines.filter(({ name }) => state.impaired.includes(name))
+  const unhealthyWorkers = unhealthyMachines.filter(
+    (machine) => apiMachinesAlone(machine) === 'zone',
+  )
+  const unhealthyApiMachines = unhealthyMachines.filter(
+    (machine) => !unhealthyWorkers.includes(machine),
+  )
+
+  const endpointMachines = machines
+    .filter(({ name }) => state.waivedChecks?.has(name) && !state.impaired.includes(name))
+    .filter((machine) => mayChangeEarly(machine, state))
+
+  const withoutGate = ({ name }: MachineSpec): RolloutBatch => ({ machines: [name], gate: [] })
+  const withReducedGate = ({ name }: MachineSpec): RolloutBatch => ({
+    machines: [name],
+    gate: gate.filter((check) => !state.waivedChecks?.get(name)?.includes(check)),
+  })
+
+  return [
+    ...unhealthyApiMachines.map(withoutGate),
+    ...sortApiMachines(endpointMachines, state).map(withReducedGate),
+    ...unhealthyWorkers.map(withoutGate),
+  ]
+}
+
 /**
  * Divides the machines that a change interrupts into batches, in the order in which they change.
  */
@@ -124,9 +174,9 @@ const buildBatches = (
   }
 
   const machines = cluster.machines.filter(({ name }) => interruptedNames.has(name))
-  const unhealthyMachines = machines.filter(({ name }) => state.impaired.includes(name))
-  const healthyMachines = machines.filter(({ name }) => !state.impaired.includes(name))
-  const repairBatches = unhealthyMachines.map(({ name }) => ({ machines: [name], gate: [] }))
+  const repairBatches = buildRepairBatches(machines, gate, state)
+  const repairedNames = repairBatches.flatMap((batch) => batch.machines)
+  const healthyMachines = machines.filter(({ name }) => !repairedNames.includes(name))
 
   const apiMachines = healthyMachines.filter((machine) => rollout.by(machine) === 'machine')
   const apiBatches = sortApiMachines(apiMachines, state).map(({ name }) => ({

@@ -13,7 +13,7 @@ const getErrorCode = (work: Promise<unknown>): Promise<string | undefined> =>
   )
 
 describe('before a member is stopped', () => {
-  it('the others must have a quorum without it', async () => {
+  it('the others must have a quorum without it, unless it has already stopped', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(1, 3, 5),
@@ -33,7 +33,7 @@ describe('before a member is stopped', () => {
             await getErrorCode(
               prepareToStopMember(model.access(etcdClusterSpec(...numbers)), machine),
             ),
-          ).toBe(mayStop ? undefined : 'Q4020')
+          ).toBe(mayStop || !model.at(machine)?.up ? undefined : 'Q4020')
 
           if (!mayStop || size === 1) return
 

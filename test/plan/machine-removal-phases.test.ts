@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { expandStages } from '../../src/plan/expand.js'
-import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
+import {
+  buildMachineRemovalStage,
+  listChecksWithoutEndpoint,
+} from '../../src/plan/machine-removal-phases.js'
 import { planRollout } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
@@ -75,4 +78,13 @@ it('removes one machine after another, and checks the remaining ones before each
   }
 
   expect(dependsOn('leave/end/cp-2', 'leave/turn/cp-2')).toBe(true)
+})
+
+it('lets only a load balancer leave while the endpoint is down, if another can take over', () => {
+  const listChecks = (...names: string[]) =>
+    listChecksWithoutEndpoint(defaultCluster().machines.filter(({ name }) => names.includes(name)))
+
+  expect(listChecks('lb-1')).not.toContain('endpoint/answers')
+  expect(listChecks('lb-1')).toContain('virtual-ip/standby')
+  expect(listChecks('lb-1', 'w-1')).toContain('endpoint/answers')
 })

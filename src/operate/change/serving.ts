@@ -6,7 +6,6 @@
 import type { Clock } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
-import { checkUntilStable } from '../../check/run-checks.js'
 import { parseVersion } from '../../config/versions.js'
 import {
   balancers,
@@ -15,7 +14,6 @@ import {
   isSameMachine,
   listApiEndpoints,
   type MachineSpec,
-  withoutMachines,
 } from '../../model/cluster.js'
 import type { Connections } from '../../observe/connections.js'
 import { hasAnyVirtualIp } from '../../observe/machine-facts.js'
@@ -24,27 +22,11 @@ import { oneByOne } from '../../plan/phases.js'
 import type { ServingState } from '../../plan/rollout.js'
 import type { Session } from '../access/session.js'
 import { listUnfinishedSpecs, readApplied, readIntended } from '../state/applied.js'
-import { getObserveOptions } from './check-steps.js'
+import { isWorkerOnly, runChecksWithout } from './baseline.js'
 import { detectVersionChange } from './versions.js'
+import { findWaivedChecks, waivableChecks } from './waived-checks.js'
 
 const queryTimeoutMs = 3000
-
-/**
- * Returns the ids of the pod checks that pass now, or none if this computer has no keys for the
- * cluster.
- */
-const listPassingPodChecks = async (session: Session): Promise<string[]> => {
-  if (!session.connections) return []
-
-  const cluster = withoutMachines(session.cluster, session.toleratedFailures?.workers ?? [])
-  const results = await checkUntilStable({
-    ...(await getObserveOptions(session)),
-    cluster,
-    only: oneByOne.podGate,
-  })
-
-  return results.filter(({ verdict }) => verdict === 'True').map(({ id }) => id)
-}
 
 /**
  * The endpoint is unchanged if clients already reach the API at the same address through the same
@@ -194,6 +176,7 @@ interface NodeState {
   name: string
   /** The machine is unreachable, or its node is not ready. */
   isDown: boolean
+  hasKubelet: boolean
   /** Empty if unknown. */
   kubeletVersion: string
 }
@@ -207,6 +190,7 @@ const observeNodes = async (session: Session, names: readonly string[]): Promise
   return names.map((name, i) => ({
     name,
     isDown: !facts[i]?.reachable || notReadyNodes.includes(name),
+    hasKubelet: facts[i]?.units['kubelet.service'] === 'active',
     kubeletVersion: facts[i]?.versions.kubelet ?? '',
   }))
 }
@@ -245,16 +229,25 @@ export const observeServingState = async (
     if (api.impaired.has(machine.name)) return true
 
     const node = nodes.find(({ name }) => name === machine.name)
-    if (!node?.isDown) return false
+    if (!node) return false
+
+    // Kubernetes takes some time to report a node whose kubelet has stopped.
+    const isDown = node.isDown || (isWorkerOnly(machine) && !node.hasKubelet)
+    if (!isDown) return false
 
     return mayRepairNode(machine, node.kubeletVersion, cluster.kubernetesVersion)
   }
 
-  const [applied, intended, passingPodChecks] = await Promise.all([
+  const [applied, intended] = await Promise.all([
     readApplied(session.state),
     readIntended(session.state),
-    listPassingPodChecks(session),
   ])
+  const replacesEndpoint = isEndpointNew(session, applied?.cluster, listUnfinishedSpecs(intended))
+
+  // An endpoint that does not serve yet is not a failure.
+  const checkIds = replacesEndpoint ? oneByOne.podGate : waivableChecks
+  const checks = await runChecksWithout(session, session.toleratedFailures?.workers ?? [], checkIds)
+  const passingChecks = checks.filter(({ verdict }) => verdict === 'True').map(({ id }) => id)
 
   // The node of a machine that moves to a new host serves now, but comes back only after the API
   // servers have their new version. So the gates must not wait for the pod checks.
@@ -263,7 +256,8 @@ export const observeServingState = async (
   const direction = versionChange?.back ? 'downgrade' : 'upgrade'
 
   return {
-    passingChecks: skipsPodChecks ? [] : passingPodChecks,
+    passingChecks: skipsPodChecks ? [] : passingChecks,
+    waivedChecks: findWaivedChecks(cluster, checks, virtualIpHolders),
     impaired: cluster.machines.filter(shouldRepairFirst).map((machine) => machine.name),
     leaders: [...new Set([...api.leads, ...virtualIpHolders])],
     nodesFirst: shouldChangeNodesFirst(
@@ -272,7 +266,7 @@ export const observeServingState = async (
       removesEndpoint(applied?.cluster, cluster),
     ),
     ...(versionChange ? { versionChange: direction } : {}),
-    replacesEndpoint: isEndpointNew(session, applied?.cluster, listUnfinishedSpecs(intended)),
+    replacesEndpoint,
     etcdRoleChanges: findEtcdRoleChanges(applied?.cluster, cluster),
   }
 }

@@ -25,7 +25,7 @@ import type { ChangeOutcome, Proposal } from '../change/command.js'
 import type { ChangeContext, HostsLocked } from '../change/context.js'
 import { planTree, runTree, type StepTree } from '../change/engine.js'
 import { createFailFastFleet } from '../change/fail-fast.js'
-import { runMeasured } from '../change/measured-change.js'
+import { runMeasuredIfServing } from '../change/measured-change.js'
 import { runChange } from '../change/path.js'
 import { requireProbedApplications } from '../change/probed-applications.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../options.js'
@@ -246,7 +246,7 @@ export const rebootMachines = async (
       await runTree(session, tree, plan)
     }
 
-    const { clients } = await runMeasured(session, provider, reboot, {
+    const { clients } = await runMeasuredIfServing(session, provider, reboot, {
       away: downtimes,
       probes: request.probes,
     })

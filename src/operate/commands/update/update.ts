@@ -17,7 +17,7 @@ import type { Proposal } from '../../change/command.js'
 import type { ChangeContext } from '../../change/context.js'
 import { planTree, runTree, type StepTree } from '../../change/engine.js'
 import { refuseFailedChecks } from '../../change/guards/effects.js'
-import { runMeasured } from '../../change/measured-change.js'
+import { runMeasuredIfServing } from '../../change/measured-change.js'
 import { previewChange, runChange } from '../../change/path.js'
 import { requireProbedApplications } from '../../change/probed-applications.js'
 import { runAsStage } from '../../change/stages.js'
@@ -170,7 +170,7 @@ export const update = async (
 
     const runUpdate = () =>
       runTree(session, buildUpdateTree(component, componentUpdate, checkWork), plan)
-    const { clients } = await runMeasured(session, target.provider, runUpdate, {
+    const { clients } = await runMeasuredIfServing(session, target.provider, runUpdate, {
       probes: options.probes,
     })
 

@@ -4,15 +4,24 @@
 
 import { existsSync } from 'node:fs'
 import { describeError } from '../../../base/describe-error.js'
-import { discardError } from '../../../base/trace.js'
+import { discardError, fallBackTo } from '../../../base/trace.js'
 import { warnOfEtcdCopies } from '../../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../../machine/responds.js'
 import { isSshRefusal } from '../../../machine/ssh-errors.js'
-import { type Cluster, getTopology, type MachineSpec } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  getTopology,
+  hasVirtualIp,
+  type MachineSpec,
+} from '../../../model/cluster.js'
 import { toMachineName } from '../../../model/host-names.js'
 import { problemError, throwIfProblems } from '../../../model/problem.js'
-import { buildMachineRemovalStage, stayingChecks } from '../../../plan/machine-removal-phases.js'
+import {
+  buildMachineRemovalStage,
+  listChecksWithoutEndpoint,
+  stayingChecks,
+} from '../../../plan/machine-removal-phases.js'
 import { selectGateChecks } from '../../../plan/phases.js'
 import { withEditGuard } from '../../../steps/edits/replaced-machine.js'
 import { buildLeaveWork, type LeavingMachines } from '../../../steps/leave.js'
@@ -166,6 +175,29 @@ export const requirePreviousMachinesGone = async (
   throwIfProblems(reportHostsNotInFile(previous.machines.filter((_, i) => !isMachineGone[i])))
 }
 
+/** Waits until the machines that stay can serve without those that leave. */
+const createStayingGate = (
+  session: Session,
+  remainingCluster: Cluster,
+  leaving: readonly MachineSpec[],
+): StepWork => {
+  const createGate = (checks: readonly string[]): StepWork =>
+    createGateWork(session, selectGateChecks(remainingCluster, checks), remainingCluster)
+
+  return {
+    observe: createGate(stayingChecks).observe,
+    run: async (ctx, machine) => {
+      const response = await ctx.endpoint
+        ?.readyz({ deadlineMs: 5000, fresh: true })
+        .catch(fallBackTo(undefined))
+      const mayRepairEndpoint = !response?.ready && hasVirtualIp(remainingCluster)
+
+      const checks = mayRepairEndpoint ? listChecksWithoutEndpoint(leaving) : stayingChecks
+      await createGate(checks).run(ctx, machine)
+    },
+  }
+}
+
 /** The phases that remove previous machines. */
 export const removePreviousMachines = (
   session: Session,
@@ -179,11 +211,7 @@ export const removePreviousMachines = (
     ...cluster,
     machines: cluster.machines.filter((machine) => isMachineInCluster(previous.before, machine)),
   }
-  const gate = createGateWork(
-    session,
-    selectGateChecks(remainingCluster, stayingChecks),
-    remainingCluster,
-  )
+  const gate = createStayingGate(session, remainingCluster, previous.machines)
 
   /**
    * The gate is skipped for machines that no longer serve, because removing them can be what
