@@ -1,6 +1,7 @@
 // Health checks of etcd's alarms, and of the size of its databases.
 
 import { toMebibytes } from '../base/quantity.js'
+import { defaultQuotaBytes, describeSpaceRepair } from '../etcd/no-space.js'
 import { nearlyFullRatio } from '../etcd/reclaim.js'
 import {
   checkFailed,
@@ -17,7 +18,7 @@ export const alarmCheck = defineCheck({
   description: 'no etcd alarm is active',
   needs: ['etcd'],
   needsManualRepair: hasExternalEtcd,
-  evaluate: (cluster, observed) => {
+  evaluate: (cluster, observed, { etcdDataBytes }) => {
     const getMemberName = (id: string): string =>
       observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
 
@@ -36,21 +37,26 @@ export const alarmCheck = defineCheck({
     const [mostUrgent] = [...alarms.values()].sort((a, b) => a.alarm.localeCompare(b.alarm))
     if (!mostUrgent) return evaluateFindings(findings, 'etcd-alarm', 'none')
 
-    const problemName = mostUrgent.alarm === 'CORRUPT' ? 'etcd-data-corrupt' : 'etcd-alarm'
     const evidence = [...alarms.keys()].join('; ')
-    return checkFailed(problemName, evidence, { machine: getMemberName(mostUrgent.memberId) })
+    const machine = getMemberName(mostUrgent.memberId)
+    if (mostUrgent.alarm === 'CORRUPT')
+      return checkFailed('etcd-data-corrupt', evidence, { machine })
+
+    // All members reject writes, whichever of them has raised the alarm.
+    const members = listReachableMembers(observed)
+    const machines = [...new Set([machine, ...members.map((facts) => facts.machine)])]
+    const repair = describeSpaceRepair(cluster, members, etcdDataBytes)
+    return checkFailed('etcd-alarm', evidence, { machine, machines, data: { repair } })
   },
 })
-
-/** etcd's default, if a member does not report its quota. */
-const defaultQuotaBytes = 2 * 1024 ** 3
 
 export const quotaCheck = defineCheck({
   id: 'etcd/space',
   description: 'every etcd database is below 80 % of its quota',
   needs: ['etcd'],
   needsManualRepair: () => true,
-  evaluate: (cluster, observed) => {
+  evaluate: (cluster, observed, { etcdDataBytes }) => {
+    const repair = describeSpaceRepair(cluster, listReachableMembers(observed), etcdDataBytes)
     const findings = inspectMembers(cluster, observed, (facts) => {
       if (facts.dbSizeBytes === undefined) {
         return findingUnknown(facts.machine, 'database size unknown')
@@ -59,7 +65,7 @@ export const quotaCheck = defineCheck({
       const quota = facts.dbQuotaBytes ?? defaultQuotaBytes
       const text = `${toMebibytes(facts.dbSizeBytes)} of ${toMebibytes(quota)} MiB`
       return facts.dbSizeBytes > quota * nearlyFullRatio
-        ? findingFailed(facts.machine, text)
+        ? findingFailed(facts.machine, text, { data: { repair } })
         : findingOk(facts.machine, text)
     })
 

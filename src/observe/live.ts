@@ -38,6 +38,8 @@ export interface Live {
   deletedObjects?: string[]
   /** Ids of the etcd members that respond, although the file does not name them. */
   otherMembers?: string[]
+  /** The space that etcd's keys need without their history. Estimated only under NOSPACE. */
+  etcdDataBytes?: number
   /** Results of connecting to the API from each node. */
   entries?: ApiRouteFacts[]
   endpointName?: EndpointNameFacts

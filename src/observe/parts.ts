@@ -9,6 +9,8 @@ import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
+import { estimateDataBytes } from '../etcd/data-size.js'
+import { hasNoSpaceAlarm } from '../etcd/no-space.js'
 import { describeUnreadyAddons } from '../features/addons/observe.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { endpointAddresses } from '../features/dual-stack/model.js'
@@ -199,9 +201,13 @@ const collectEtcd = async (
   const etcd = await observeEtcd(ctx.connections.etcd, { ...toCallOptions(ctx), hash })
   if (ctx.cluster.etcd.external) return { etcd }
 
+  const fullMember = ctx.connections.etcd[etcd.findIndex(hasNoSpaceAlarm)]
+  const etcdDataBytes = fullMember && (await estimateDataBytes(fullMember.client))
+
   const openClient = (url: string) => ctx.connections.etcdAt(url)
   return {
     etcd,
+    ...(etcdDataBytes === undefined ? {} : { etcdDataBytes }),
     otherMembers: await findReachableExtraMembers(etcd, openClient, toCallOptions(ctx)),
   }
 }

@@ -27,6 +27,7 @@ export const phaseIds = [
   'etcd/retire',
   'etcd/start',
   'etcd/usable',
+  'etcd/writable',
   'hardening/exempt',
   'hardening/files',
   'hardening/namespaces',

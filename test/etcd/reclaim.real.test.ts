@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { EtcdAccess } from '../../src/etcd/access.js'
+import { estimateDataBytes } from '../../src/etcd/data-size.js'
+import { describeSpaceRepair, readDatabases } from '../../src/etcd/no-space.js'
 import { reclaimSpace } from '../../src/etcd/reclaim.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -35,8 +37,17 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
       .toContain('NOSPACE')
   }
 
+  /** Estimates are cached for each client, so each test asks another member. */
+  const readHint = async (member: number): Promise<string> =>
+    describeSpaceRepair(
+      demo,
+      await readDatabases(access),
+      await estimateDataBytes(cluster.client(member)),
+    )
+
   it('accept writes again after one command, if their history filled them', async () => {
     await fill(() => 'one')
+    expect(await readHint(0)).toBe('quorate etcd defrag')
     expect((await reclaimSpace(access)).map((result) => result.member).sort()).toEqual([
       'm1',
       'm2',
@@ -53,6 +64,7 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
     await fill((i) => `many/a${i}`)
     await reclaimSpace(access).catch(() => undefined)
     await fill((i) => `many/b${i}`)
+    expect(await readHint(1)).toMatch(/^raise quota-backend-bytes/)
 
     const code = problemCodes['etcd-still-full']
     await expect(reclaimSpace(access)).rejects.toMatchObject({ problem: { code } })

@@ -6,6 +6,7 @@ import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { registrationStage } from '../../src/operate/reconcile/machines/deleted-nodes.js'
 import { removalStages } from '../../src/plan/cluster-removal-phases.js'
+import { buildEtcdSpaceStage } from '../../src/plan/etcd-space-phases.js'
 import { expandStages, sortByDependencies } from '../../src/plan/expand.js'
 import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
 import { phaseIds } from '../../src/plan/phase-ids.js'
@@ -137,6 +138,7 @@ describe('expand', () => {
       imagesStage,
       backupStage,
       addonStage,
+      buildEtcdSpaceStage(false),
       proxyModeStage,
       registrationStage,
       hardeningStage(stacked),

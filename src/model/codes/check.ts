@@ -87,12 +87,13 @@ To promote learners that have caught up:
   ),
   'Q5104 etcd-alarm': defineCheckProblem(
     'etcd database full',
-    'quorate etcd defrag',
+    '{repair}',
     `The NOSPACE alarm: a database has reached its quota, so etcd rejects writes on all members.
 Reads and deletions still work. Pods continue to run, but nothing new is scheduled.
 
-quorate etcd defrag compacts the history, defragments the database and disarms the alarm. To find
-out what wrote so much data:
+quorate etcd defrag compacts the history, defragments the database and disarms the alarm. If the
+objects themselves need the space, delete some first, or raise quota-backend-bytes in
+spec.etcd.extraArgs and apply the file. To find out what wrote so much data:
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail
 
 The /readyz endpoint of etcd does not report NOSPACE.`,
@@ -119,7 +120,7 @@ member, and add it again with an empty disk. If there is no majority, stop and r
   ),
   'Q5106 etcd-nearly-full': defineCheckProblem(
     'etcd database nearly full',
-    'quorate etcd defrag',
+    '{repair}',
     `When a database reaches its quota, etcd raises the NOSPACE alarm and the whole cluster rejects
 writes. etcd reuses the space of deleted keys, but only defragmentation returns it to the disk. If
 the check still fails after quorate etcd defrag, the objects themselves need the space: delete those

@@ -16,6 +16,7 @@ import {
   type MachineSpec,
   withoutMachines,
 } from '../../model/cluster.js'
+import { problemCodes } from '../../model/problem-codes.js'
 import type { Session } from '../access/session.js'
 import { getObserveOptions } from './check-steps.js'
 import { createFailFastFleet } from './fail-fast.js'
@@ -144,6 +145,11 @@ export const observeBaseline = async (
 
 export const listFailedChecks = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] =>
   checks.filter(({ verdict }) => verdict !== 'True')
+
+/** Whether the etcd members that quorate manages reject writes with the alarm NOSPACE. */
+export const isEtcdFull = ({ cluster, checks }: Baseline): boolean =>
+  !cluster.etcd.external &&
+  checks.some(({ problem }) => problem?.code === problemCodes['etcd-alarm'])
 
 /** Whether all checks have just passed for exactly this cluster, with all of its machines. */
 export const hasPassedAllChecks = (baseline: Baseline, cluster: Cluster): boolean =>

@@ -40,6 +40,8 @@ export interface Intent {
   version?: 'newer' | 'any'
   /** The command changes only keys, so it must neither complete nor roll back another change. */
   onlyKeys?: boolean
+  /** The command only renews certificates, so it does not wait for unrelated failures to end. */
+  onlyRenews?: boolean
   /** All checks must pass beforehand, on all machines. */
   needsHealth?: boolean
   /** The command deletes data, so the operator must have typed the name of the cluster. */

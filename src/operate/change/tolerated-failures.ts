@@ -96,8 +96,28 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
   }
 }
 
+/** Whether a machine, a core component or the endpoint is down, which any `apply` may repair. */
+export const hasComponentDown = (baseline: Baseline): boolean => {
+  const isEndpointDown = listFailedChecks(baseline).some(({ id }) => id === 'endpoint/answers')
+  return (
+    isEndpointDown ||
+    listUnhealthyMachines(baseline).some((name) => !baseline.absent.includes(name))
+  )
+}
+
+/** New certificates are not expected to repair a failure while the present ones are valid. */
+const findToleratedByRenewal = (baseline: Baseline): ToleratedFailures => {
+  const hasBadCertificate = listFailedChecks(baseline).some(({ id }) =>
+    id.startsWith('certificates/'),
+  )
+  const mayRepair = hasBadCertificate || hasComponentDown(baseline)
+  return mayRepair ? findToleratedByApply(baseline) : getBaselineFailures(baseline)
+}
+
 /** Returns the workers that the gates ignore, and the checks that may keep failing. */
-export const findToleratedFailures = (baseline: Baseline): ToleratedFailures =>
-  baseline.intent.kind === 'maintenance'
-    ? findToleratedByMaintenance(baseline)
+export const findToleratedFailures = (baseline: Baseline): ToleratedFailures => {
+  if (baseline.intent.kind === 'maintenance') return findToleratedByMaintenance(baseline)
+  return baseline.intent.onlyRenews
+    ? findToleratedByRenewal(baseline)
     : findToleratedByApply(baseline)
+}

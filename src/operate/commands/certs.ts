@@ -88,15 +88,15 @@ export const renewCertificates = async (
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
   const fileTarget = await findTarget(file, options.emit)
-  const target = (await isHalfApplied(fileTarget))
-    ? fileTarget
-    : await withoutOtherEdits(fileTarget, options.emit)
+  const completesChange = await isHalfApplied(fileTarget)
+  const target = completesChange ? fileTarget : await withoutOtherEdits(fileTarget, options.emit)
 
   const edit: KeyEdit = async (pki, emit) => {
     await renewExpiringCAs(lifetimes.warnCAMs)(pki, emit)
     await renewLeaves(pki, Date.now())
   }
 
-  const command = buildApplyCommand('certs renew', { file }, { inFile: target.cluster, edit })
+  const intent = { file, onlyRenews: !completesChange }
+  const command = buildApplyCommand('certs renew', intent, { inFile: target.cluster, edit })
   return runChange(command, target, options)
 }

@@ -35,6 +35,7 @@ import { planCARenewal } from '../renew-expiring-cas.js'
 import { isDowngrade } from '../validation/supported-changes.js'
 import { backupBeforeEtcdVersion } from '../versions/etcd.js'
 import { backupBeforeVersion } from '../versions/kubernetes.js'
+import { contributeEtcdSpace } from './full-etcd.js'
 import type { ApplyScope, BuildOptions, Round } from './round.js'
 import { buildClusterFileRounds } from './split-change.js'
 
@@ -84,6 +85,7 @@ export const buildApplyTree = async (
     core.etcd, // create the data directories, add new members as learners
     core.hostedControlPlane, // declare its pods
     controlPlanes(session), // start or restart the static pods, wait for an API server
+    await contributeEtcdSpace(session, options), // disarm NOSPACE if the members have room
     core.workers, // start the kubelets, allow pods again
     await smokeTestNewSettings(session), // test each changed node, and roll it back if it fails
     await smokeTestNewBinaries(session, options), // test each upgraded node, and stop if it fails

@@ -25,6 +25,7 @@ import {
   findMachinesLeavingEarly,
   type PreviousCluster,
 } from '../machines/previous-machines.js'
+import { buildQuotaOnlyCluster } from './full-etcd.js'
 import type { ApplyScope, Round } from './round.js'
 
 /** One part of a change. It ends with a complete cluster that serves users. */
@@ -190,6 +191,12 @@ export const buildClusterFileRounds = async (
     const aim = [i === 0 ? scope.aim : '', part.aim].filter(Boolean).join(', ')
     return { ...part, ...roundOptions, aim, addons, measure, onAccepted }
   })
+
+  const quotaOnlyCluster = scope.repair ? undefined : buildQuotaOnlyCluster(baseline)
+  if (quotaOnlyCluster) {
+    const aim = 'etcd accepts writes again'
+    rounds.unshift({ cluster: quotaOnlyCluster, goal: target.cluster, aim, addons, onAccepted })
+  }
 
   return rounds as [Round, ...Round[]]
 }

@@ -10,7 +10,7 @@ import type { ChangeContext } from '../../change/context.js'
 import type { PlanOptions } from '../../options.js'
 import { validateEtcdVersion } from '../versions/etcd.js'
 import { validateVersionChange } from '../versions/kubernetes.js'
-import { validateLowerQuota } from './etcd-quota.js'
+import { validateFullEtcd, validateLowerQuota } from './etcd-quota.js'
 import { validateAddresses } from './free-addresses.js'
 import { validateNewHosts, validateQueues } from './inspect-hosts.js'
 import { validatePullPasswords } from './pull-passwords.js'
@@ -30,6 +30,7 @@ const validations = {
   takeover: validateTakeover,
   programs: validateWithBinaries,
   lowerQuota: validateLowerQuota,
+  fullEtcd: validateFullEtcd,
   hostedFiles: ({ target, baseline }) => validateHostedFiles(target.cluster, baseline.files[0]),
   versionChange: validateVersionChange,
   etcdVersion: validateEtcdVersion,
