@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest'
-import { pauseImage } from '../../src/render/containerd.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { deployment, toYamlDocuments, waitOptions } from './support.js'
 
@@ -64,39 +63,8 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
   await lab.ok(['up', file])
 })
 
-it('a kubelet that reserves more memory terminates a pod without a warning in the plan; a drain names the pod first', async () => {
-  await lab.ok(['up', fileWith()])
-  const containers = [
-    { name: 'large', image: pauseImage, resources: { requests: { memory: '2Gi' } } },
-  ]
-
-  await create({
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata: { name: 'large' },
-    spec: { nodeName: 'w-1', containers },
-  })
-
-  await kubectl('wait', 'pod/large', '--for=condition=Ready', '--timeout=120s')
-  expect((await lab.run(['machine', 'drain', 'w-1', file])).err).toMatch(/Q4072.*default\/large/s)
-
-  const capacity = Number.parseInt(
-    await kubectl('get', 'node', 'w-1', '-o', 'jsonpath={.status.capacity.memory}'),
-    10,
-  )
-  const kubelet = { config: { systemReserved: { memory: `${capacity - 2 ** 21}Ki` } } }
-
-  fileWith({ machines: machines.with(1, { ...machines[1], kubelet }) })
-  expect((await lab.ok(['plan', file])).out).not.toContain('default/large')
-
-  await lab.ok(['up', file])
-  await expect
-    .poll(() => kubectl('get', 'pod', 'large', '-o', 'jsonpath={.status.phase}'), waitOptions)
-    .not.toBe('Running')
-  expect(await kubectl('describe', 'pod', 'large')).toContain('OutOfmemory')
-})
-
 it('a drain leaves a pod Pending that has a topology spread constraint, until a machine is added', async () => {
+  await lab.ok(['up', fileWith()])
   const labelSelector = { matchLabels: { shop: 'one' } }
   const topologySpreadConstraints = [
     {

@@ -88,7 +88,7 @@ const predict = async (
 const isKubeletRunning = async (ctx: StepContext, machine: string): Promise<boolean> =>
   (await ctx.facts(machine)).units[unit] === 'active'
 
-const isDrainedFirst = async (ctx: StepContext, machine: string): Promise<boolean> => {
+export const isDrainedFirst = async (ctx: StepContext, machine: string): Promise<boolean> => {
   if (!getMachineByName(ctx.cluster.machines, machine).roles.includes('worker')) return false
   return (await drainForUpgrade.observe(ctx, machine)).state !== 'done'
 }

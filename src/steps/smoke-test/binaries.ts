@@ -8,17 +8,20 @@ import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
 import { markDrained } from '../drain.js'
-import type { StepWork } from '../step.js'
+import { withPredictedLosses } from '../predicted-losses.js'
+import type { StepStatus, StepWork } from '../step.js'
 import { findApplicationRegressions } from './applications.js'
+import { dropExpired, writeRecord } from './expiry.js'
+import { findNewPodRegressions } from './new-pods.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
 import { binarySmokeTestPath as baselinePath } from './record.js'
 import {
   findBootRegressions,
-  findNewPodRegressions,
   findNodeRegressions,
   measureNodeBaseline,
   type NodeBaseline,
 } from './regressions.js'
+import { predictUntestable } from './testability.js'
 
 const readBaseline = async (
   ctx: StepContext,
@@ -27,7 +30,9 @@ const readBaseline = async (
   if (!(await isSmokeTestPending(ctx, machine, baselinePath))) return undefined
 
   const record = await ctx.fleet.machine(machine).read(baselinePath)
-  return record ? (JSON.parse(record) as NodeBaseline) : undefined
+  if (!record) return undefined
+
+  return dropExpired(ctx, machine, baselinePath, JSON.parse(record) as NodeBaseline)
 }
 
 const requireNoRegressions = (regressions: readonly string[], machine: string): void => {
@@ -36,20 +41,26 @@ const requireNoRegressions = (regressions: readonly string[], machine: string): 
   }
 }
 
+const needsBaseline = async (
+  ctx: StepContext,
+  machine: string,
+  status: StepStatus,
+): Promise<boolean> => {
+  if (status.state !== 'todo' || !status.interrupts?.includes('kubelet')) return false
+  return !(await isSmokeTestPending(ctx, machine, baselinePath))
+}
+
 /** Records a node's baseline before `work` interrupts its kubelet, unless an earlier step has. */
 export const withSmokeTestBaseline = (work: StepWork): StepWork => ({
-  observe: work.observe,
+  observe: withPredictedLosses(work.observe, async (ctx, machine, status) => {
+    if (!(await needsBaseline(ctx, machine, status))) return []
+    return predictUntestable(ctx, machine, { needsRoom: true })
+  }),
   run: async (ctx, machine) => {
     const status = await work.observe(ctx, machine)
-    const isAtRisk = status.state === 'todo' && status.interrupts?.includes('kubelet')
-    const needsBaseline = isAtRisk && !(await isSmokeTestPending(ctx, machine, baselinePath))
-
-    if (needsBaseline && (await isNodeWorking(ctx, machine))) {
+    if ((await needsBaseline(ctx, machine, status)) && (await isNodeWorking(ctx, machine))) {
       const baseline = await measureNodeBaseline(ctx, machine, { withPod: true })
-      ctx.signal?.throwIfAborted()
-      await ctx.fleet
-        .machine(machine)
-        .write([{ path: baselinePath, content: JSON.stringify(baseline), mode: 0o600 }])
+      await writeRecord(ctx, machine, baselinePath, baseline)
       ctx.invalidateCache(machine)
     }
 

@@ -2,117 +2,27 @@
 // records what works on the node (the baseline), runs the step, tests again, and rolls back if the
 // node is worse. The entry point is `withConfigSmokeTest`.
 
-import { describeError } from '../../base/describe-error.js'
+import { isDeepStrictEqual } from 'node:util'
 import { fallBackTo } from '../../base/trace.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
-import { kubeletKubeconfig } from '../../model/managed-file.js'
-import type { Difference } from '../../model/plan.js'
-import { problemError } from '../../model/problem.js'
+import type { Difference, Loss } from '../../model/plan.js'
 import type { StepContext } from '../context.js'
-import { readFileVersions } from '../edits/last-written.js'
-import { isCredential } from '../edits/managed-files.js'
 import type { PreviousFile } from '../edits/previous-files.js'
-import { readUnitLog, rollBackUnitFiles } from '../notify-units.js'
-import { stampPath } from '../stamp.js'
-import { kubeletFiles, unfinishedRestartStamp } from '../static-pods/files.js'
+import { type PendingStatus, withPredictedLosses } from '../predicted-losses.js'
+import { isPullFile } from '../pull-settings.js'
 import type { StepWork } from '../step.js'
+import { dropExpired, writeRecord } from './expiry.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
+import { measurePulls } from './pulls.js'
 import type { SmokeTestRecord } from './record.js'
 import { findNodeRegressions, measureNodeBaseline } from './regressions.js'
-
-const nodeUnits = ['containerd.service', 'kubelet.service']
-
-/**
- * Reads the containerd and kubelet configuration files that these differences replace. Skips empty
- * files, which are damaged and not worth restoring.
- */
-const readFilesToReplace = async (
-  ctx: StepContext,
-  machine: string,
-  differences: readonly Difference[],
-): Promise<PreviousFile[]> => {
-  const managedFiles = ((await ctx.desired(machine)) ?? [])
-    .filter(
-      (file) =>
-        nodeUnits.includes(file.unit ?? '') &&
-        !isCredential(file) &&
-        file.path !== kubeletKubeconfig,
-    )
-    .map(({ content: _, ...file }) => file)
-
-  const kubeadmFiles = kubeletFiles.map((path) => ({ path, mode: 0o600, unit: 'kubelet.service' }))
-  const candidates = [...managedFiles, ...kubeadmFiles]
-  const files = differences
-    .filter(({ action }) => action === 'update')
-    .map((difference) => candidates.find(({ path }) => path === difference.of))
-    .filter((file) => file !== undefined)
-
-  const filesWithContent = await Promise.all(
-    files.map(async (file) => ({
-      ...file,
-      ...(await readFileVersions(ctx.fleet.machine(machine), file.path)),
-    })),
-  )
-
-  return filesWithContent.filter(({ live }) => live?.replaceAll('\0', '').trim())
-}
-
-const hasPreviousContent = async (
-  ctx: StepContext,
-  machine: string,
-  previous: readonly PreviousFile[],
-): Promise<boolean> => {
-  const contents = await Promise.all(
-    previous.map(({ path }) => ctx.fleet.machine(machine).read(path)),
-  )
-  return previous.every(({ live }, i) => contents[i] === live)
-}
-
-const rollBackAndFail = async (
-  ctx: StepContext,
-  machine: string,
-  path: string,
-  { previous, baseline }: SmokeTestRecord,
-  reason: string,
-): Promise<never> => {
-  const target = ctx.fleet.machine(machine)
-  const units = nodeUnits.filter((unit) => previous.some((file) => file.unit === unit))
-  const unit = units.at(-1) ?? ''
-
-  const data = {
-    unit,
-    reason,
-    log: await readUnitLog(target, unit),
-    files: previous.map((file) => file.path).join(', '),
-  }
-
-  // Invalidate the stamp. Otherwise the restored kubeadm files would count as up to date.
-  if (getMachineByName(ctx.cluster.machines, machine).roles.includes('control-plane')) {
-    await target.write([
-      { path: stampPath('control-plane'), content: unfinishedRestartStamp, mode: 0o600 },
-    ])
-  }
-
-  const failures = await rollBackUnitFiles(
-    target,
-    previous,
-    units.map((name) => [name, 'restart']),
-  ).catch((error: unknown) => [describeError(error)])
-
-  if (await hasPreviousContent(ctx, machine, previous)) await clearSmokeTest(ctx, machine, path)
-
-  const remainingFailures =
-    failures.length > 0 ? failures : await findNodeRegressions(ctx, machine, baseline)
-  if (remainingFailures.length > 0) {
-    throw problemError(
-      'take-back-failed',
-      { ...data, failures: remainingFailures.join('; ') },
-      { machine },
-    )
-  }
-
-  throw problemError('configuration-taken-back', data, { machine })
-}
+import {
+  hasPreviousContent,
+  listFilesToSave,
+  readFilesToSave,
+  rollBackAndFail,
+} from './rollback.js'
+import { predictUntestable } from './testability.js'
 
 const readPendingRecord = async (
   ctx: StepContext,
@@ -122,7 +32,44 @@ const readPendingRecord = async (
   if (!(await isSmokeTestPending(ctx, machine, path))) return undefined
 
   const text = await ctx.fleet.machine(machine).read(path)
-  return text ? (JSON.parse(text) as SmokeTestRecord) : undefined
+  if (!text) return undefined
+
+  const { previous, baseline } = JSON.parse(text) as SmokeTestRecord
+  return { previous, baseline: await dropExpired(ctx, machine, path, baseline) }
+}
+
+const restartsUnit = (files: readonly PreviousFile[]): boolean => files.some(({ unit }) => unit)
+
+const affectsPulls = (files: readonly PreviousFile[]): boolean =>
+  files.some(({ path }) => isPullFile(path))
+
+/** Adds `files` to a record, with the parts of the baseline that they are the first to affect. */
+const extendRecord = async (
+  ctx: StepContext,
+  machine: string,
+  { previous, baseline }: SmokeTestRecord,
+  files: readonly PreviousFile[],
+  options: { withPod: boolean },
+): Promise<SmokeTestRecord> => {
+  const needsNodeTest = restartsUnit(files) && !restartsUnit(previous)
+  const nodeBaseline = needsNodeTest ? await measureNodeBaseline(ctx, machine, options) : baseline
+
+  const needsPullTest = affectsPulls(files) && !affectsPulls(previous)
+  const pulled = needsPullTest ? await measurePulls(ctx, machine) : baseline.pulled
+
+  const unsavedFiles = files.filter((file) => !previous.some(({ path }) => path === file.path))
+  return { previous: [...previous, ...unsavedFiles], baseline: { ...nodeBaseline, pulled } }
+}
+
+/** Workers change in the order of the cluster file, and the first one is tested for its like. */
+const hasEarlierTwin = ({ cluster }: StepContext, machine: string): boolean => {
+  const { roles, kubelet } = getMachineByName(cluster.machines, machine)
+  if (roles.length > 1 || !roles.includes('worker')) return false
+
+  const first = cluster.machines.find((other) =>
+    isDeepStrictEqual([other.roles, other.kubelet], [roles, kubelet]),
+  )
+  return first?.name !== machine
 }
 
 /** A key that is equal for machines with the same roles and the same changed lines in `files`. */
@@ -151,29 +98,32 @@ const buildChangeKey = (
 export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
   const verifiedChanges = new Set<string>()
 
+  const predictLosses = async (
+    ctx: StepContext,
+    machine: string,
+    { differences = [] }: PendingStatus,
+  ): Promise<Loss[]> => {
+    if (await isSmokeTestPending(ctx, machine, path)) return []
+    if (!restartsUnit(await listFilesToSave(ctx, machine, differences))) return []
+
+    return predictUntestable(ctx, machine, { needsRoom: !hasEarlierTwin(ctx, machine) })
+  }
+
   return {
-    observe: observeUntilTested(work, path),
+    observe: withPredictedLosses(observeUntilTested(work, path), predictLosses),
     run: async (ctx, machine) => {
-      const target = ctx.fleet.machine(machine)
       const { state, differences = [] } = await work.observe(ctx, machine)
-      const files = await readFilesToReplace(ctx, machine, differences)
+      const changedFiles = await listFilesToSave(ctx, machine, differences)
+      const files = await readFilesToSave(ctx, machine, changedFiles)
       const pendingRecord = await readPendingRecord(ctx, machine, path)
       const needsTest = pendingRecord || (files.length > 0 && (await isNodeWorking(ctx, machine)))
       if (!needsTest) return work.run(ctx, machine)
 
       const changeKey = buildChangeKey(ctx, machine, differences, files)
       const withPod = !verifiedChanges.has(changeKey)
-      const baseline =
-        pendingRecord?.baseline ?? (await measureNodeBaseline(ctx, machine, { withPod }))
-
-      const savedFiles = pendingRecord?.previous ?? []
-      const unsavedFiles = files.filter(
-        (file) => !savedFiles.some((other) => other.path === file.path),
-      )
-      const record: SmokeTestRecord = { previous: [...savedFiles, ...unsavedFiles], baseline }
-
-      ctx.signal?.throwIfAborted()
-      await target.write([{ path, content: JSON.stringify(record), mode: 0o600 }])
+      const earlierRecord = pendingRecord ?? { previous: [], baseline: {} }
+      const record = await extendRecord(ctx, machine, earlierRecord, files, { withPod })
+      await writeRecord(ctx, machine, path, record)
 
       if (state !== 'done') {
         await work.run(ctx, machine).catch(async (error: unknown) => {

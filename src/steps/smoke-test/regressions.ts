@@ -1,8 +1,7 @@
-// The three parts of a node's smoke test: it would survive a reboot, a new pod works on it, and its
-// applications are ready. Only what is worse than before the change counts as a regression.
+// The parts of a node's smoke test: it would survive a reboot, a new pod works on it, it pulls
+// images, and its applications are ready. Only what is worse than before counts as a regression.
 
 import { describeError } from '../../base/describe-error.js'
-import { until } from '../../base/until.js'
 import { queryApiServer } from '../../drain/access.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { observeStartup } from '../../observe/startup.js'
@@ -12,7 +11,9 @@ import {
   findApplicationRegressions,
   listNodeApplications,
 } from './applications.js'
-import { createTestPod, podFailureKeys, type TestPodFailures } from './test-pod.js'
+import { findNewPodRegressions, measureNewPods } from './new-pods.js'
+import { findPullRegressions } from './pulls.js'
+import { warnUntested } from './testability.js'
 
 /** What works on a node before a change. Stored as JSON. A field is absent if it was not tested. */
 export interface NodeBaseline {
@@ -20,43 +21,9 @@ export interface NodeBaseline {
   boot?: string[] | undefined
   /** The targets that a new pod does not reach. */
   unreached?: string[] | undefined
+  /** The images that the node can pull. */
+  pulled?: string[] | undefined
   applications?: Application[] | undefined
-}
-
-const baselinePodTimeoutMs = 30_000
-/** Much longer than before the change, so that a slow node is not mistaken for a broken one. */
-const testPodTimeoutMs = 120_000
-
-/** Polls until the result is final or the timeout expires, and returns the last result. */
-const pollUntilFinal = <Result>(
-  { signal }: StepContext,
-  withinMs: number,
-  poll: () => Promise<Result>,
-  isFinal: (result: Result) => boolean,
-): Promise<Result> => {
-  let lastResult: Result
-
-  const attempt = async (): Promise<Result | undefined> => {
-    lastResult = await poll()
-    return isFinal(lastResult) ? lastResult : undefined
-  }
-
-  return until({ everyMs: 400, withinMs, signal }, attempt, () => lastResult)
-}
-
-const warnUntested = (
-  { emit, signal }: StepContext,
-  machine: string,
-  subject: string,
-  reason: string | undefined,
-): undefined => {
-  signal?.throwIfAborted()
-  emit({
-    type: 'note',
-    level: 'warning',
-    text: `the effect of the change on ${subject} is not tested: ${reason}`,
-    machine,
-  })
 }
 
 const findBootFailures = async (
@@ -77,37 +44,9 @@ const findBootFailures = async (
 /** Strips timestamps and process IDs, so that log messages can be compared. */
 const withoutNumbers = (finding: string): string => finding.replace(/\d+/g, '')
 
-const runTestPod = (
-  ctx: StepContext,
-  machine: string,
-  withinMs: number,
-  isFinal: (failures: TestPodFailures) => boolean,
-): Promise<TestPodFailures> => {
-  const pod = createTestPod(ctx, machine)
-  return pollUntilFinal(ctx, withinMs, pod.poll, isFinal).finally(pod.remove)
-}
-
-const findUnreachableTargets = async (
-  ctx: StepContext,
-  machine: string,
-): Promise<string[] | undefined> => {
-  const { noRoom, refused, notStarted } = podFailureKeys
-  const failures = await runTestPod(
-    ctx,
-    machine,
-    baselinePodTimeoutMs,
-    (result) => result.size === 0 || result.has(noRoom) || result.has(refused),
-  )
-
-  const cause = failures.get(noRoom) ?? failures.get(refused) ?? failures.get(notStarted)
-  return cause
-    ? warnUntested(ctx, machine, 'new pods', `even before the change, ${cause}`)
-    : [...failures.keys()]
-}
-
 /**
- * Tests a node before a change. Changes nothing, except that `withPod` starts a test pod. What
- * cannot be tested is only a warning, because the change may be what repairs it.
+ * Tests a node before a change. Changes nothing, except that `withPod` starts a test pod. Throws
+ * node-not-testable.
  */
 export const measureNodeBaseline = async (
   ctx: StepContext,
@@ -121,7 +60,7 @@ export const measureNodeBaseline = async (
 
   const [boot, unreached, applications] = await Promise.all([
     findBootFailures(ctx, machine),
-    withPod ? findUnreachableTargets(ctx, machine) : undefined,
+    withPod ? measureNewPods(ctx, machine) : undefined,
     ctx.acceptLoss ? undefined : findApplications(),
   ])
 
@@ -143,25 +82,6 @@ export const findBootRegressions = async (
 }
 
 /**
- * Tests whether a new pod still starts on the node, resolves names and reaches Services. If the
- * user accepts losing pods, a full node is tolerated too.
- */
-export const findNewPodRegressions = async (
-  ctx: StepContext,
-  machine: string,
-  { unreached }: NodeBaseline,
-): Promise<string[]> => {
-  if (!unreached) return []
-
-  const toleratedKeys = ctx.acceptLoss ? [...unreached, podFailureKeys.noRoom] : unreached
-  const listNewFailures = (failures: TestPodFailures): string[] =>
-    [...failures].filter(([key]) => !toleratedKeys.includes(key)).map(([, message]) => message)
-  const hasPassed = (failures: TestPodFailures): boolean => listNewFailures(failures).length === 0
-
-  return listNewFailures(await runTestPod(ctx, machine, testPodTimeoutMs, hasPassed))
-}
-
-/**
  * Describes what is worse on a node than in its baseline. Stops at the first test that fails,
  * because the later ones would only fail too, and slowly.
  */
@@ -170,7 +90,12 @@ export const findNodeRegressions = async (
   machine: string,
   baseline: NodeBaseline,
 ): Promise<string[]> => {
-  for (const find of [findBootRegressions, findNewPodRegressions, findApplicationRegressions]) {
+  for (const find of [
+    findBootRegressions,
+    findNewPodRegressions,
+    findPullRegressions,
+    findApplicationRegressions,
+  ]) {
     const regressions = await find(ctx, machine, baseline)
     if (regressions.length > 0) return regressions
   }

@@ -1,20 +1,22 @@
-// The temporary pod with which a node's smoke test verifies that new pods start and can connect.
+// Runs a temporary pod on a node until its test has a result. Pods that started before a change say
+// nothing about its effect.
 
 import { describeError } from '../../base/describe-error.js'
+import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { ApiError } from '../../client/kubernetes-error.js'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
-import { queryApiServer } from '../../drain/access.js'
-import { isFinished, type Pod } from '../../drain/pods.js'
+import { type ApiAccess, queryApiServer } from '../../drain/access.js'
+import { isFinished, listPodsOnNode, type Pod, podName } from '../../drain/pods.js'
+import { diagnosePod, type PodFailure, trackStuckPods } from '../../drain/stuck-pods.js'
 import { findLastEventMessage } from '../../features/addons/observe.js'
-import { toPodFacts } from '../../observe/objects.js'
-import { queryProbes } from '../../observe/probes.js'
-import { isPolicyRejection } from '../../observe/restrictions.js'
-import { probeNamespace, probePodSpec } from '../../render/probe.js'
 import type { StepContext } from '../context.js'
+import { isRefusal, submitTestPod, testPodsPath } from './manifest.js'
 
-/** Failure messages, by a key that stays the same from one poll to the next. */
-export type TestPodFailures = ReadonlyMap<string, string>
+export interface TestFailure extends Pick<PodFailure, 'finalAfterMs' | 'crashes'> {
+  /** Stays the same from one poll to the next. */
+  key: string
+  message: string
+}
 
 /**
  * The keys of the failures after which nothing else about a pod is known. Other keys are the
@@ -22,104 +24,129 @@ export type TestPodFailures = ReadonlyMap<string, string>
  */
 export const podFailureKeys = {
   refused: 'refused',
+  noApi: 'no API',
+  noNamespace: 'no namespace',
   noRoom: 'no room',
+  noImage: 'no image',
   notStarted: 'not started',
 } as const
 
-/**
- * The test pod fits on any node. If quorate is killed, the pod terminates by itself, so that it
- * does not block a drain.
- */
-const buildManifest = ({ cluster }: StepContext, machine: string): KubernetesObject => {
-  const { containers, ...spec } = probePodSpec(cluster) as { containers: object[] }
-  return {
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata: { name: `trial-${machine}`, namespace: probeNamespace },
-    spec: {
-      ...spec,
-      nodeName: machine,
-      affinity: undefined,
-      tolerations: [{ operator: 'Exists' }],
-      activeDeadlineSeconds: 180,
-      containers: containers.map((container) => ({
-        ...container,
-        resources: undefined,
-        lifecycle: undefined,
-      })),
-    },
-  }
+export interface PodTest {
+  manifest: Pod
+  /** Completes "waiting for the test pod NAME to". */
+  goal: string
+  /** Returns nothing if the test has passed. */
+  inspect(client: KubernetesClient, pod: Pod): Promise<TestFailure[]>
+  /** Whether there is no need to wait for this failure to end. */
+  isAccepted(failure: TestFailure): boolean
 }
 
-export interface TestPod {
-  /** Starts the pod unless it runs, and tests its connections. */
-  poll(): Promise<TestPodFailures>
-  remove(): Promise<void>
+/** For a node that shows no final failure, and so may just be slow. */
+const withinMs = 120_000
+
+/** Why a test pod is not ready. */
+export const diagnoseTestPod = async (client: KubernetesClient, pod: Pod): Promise<TestFailure> => {
+  const sandboxError = await findLastEventMessage(client, pod, 'FailedCreatePodSandBox')
+  const pods = sandboxError ? await listPodsOnNode(client, pod.spec?.nodeName ?? '') : []
+  const failure = diagnosePod(pod, { sandboxError, pods })
+  const details = { ...failure, message: `a new pod ${failure?.reason ?? 'is starting'}` }
+
+  const { reason = '' } = (pod.status ?? {}) as { reason?: string }
+  if (reason.startsWith('OutOf')) return { ...details, key: podFailureKeys.noRoom }
+  if (failure?.kind === 'image') return { ...details, key: podFailureKeys.noImage }
+
+  return { ...details, key: podFailureKeys.notStarted }
 }
 
-/** Reports why the pod is not ready, or else the targets that it does not reach. */
-const inspectPod = async (
-  ctx: StepContext,
-  client: KubernetesClient,
-  pod: Pod,
-): Promise<TestPodFailures> => {
-  const facts = toPodFacts(pod)
-
-  if (!facts.ready || !facts.ip) {
-    const { reason, message } = (pod.status ?? {}) as { reason?: string; message?: string }
-    const event = await findLastEventMessage(client, pod, 'FailedCreatePodSandBox')
-    const key = reason === 'OutOfpods' ? podFailureKeys.noRoom : podFailureKeys.notStarted
-    const cause = message ?? event ?? facts.reason ?? facts.phase
-
-    return new Map([[key, `a new pod does not start: ${cause}`]])
-  }
-
-  const results = await queryProbes(client, ctx.cluster, { deadlineMs: 8000 }, facts)
-  const failures = new Map<string, string>()
-  for (const { ok, target, detail } of results) {
-    if (!ok) failures.set(target, `a new pod does not reach ${target}: ${detail}`)
-  }
-
-  return failures
-}
-
-const toCreationFailure = (error: unknown): TestPodFailures => {
-  const isRefused = error instanceof ApiError && isPolicyRejection(error)
-  const key = isRefused ? podFailureKeys.refused : podFailureKeys.notStarted
+export const toCreationFailure = (error: unknown): TestFailure => {
   const cause = error instanceof ApiError ? error.text : describeError(error)
+  const message = `a new pod cannot be created: ${cause.replace(/^pods "\S+" is forbidden: /, '')}`
 
-  return new Map([[key, `a new pod cannot be created: ${cause}`]])
-}
-
-/** A test pod on one node. Pods that started before a change say nothing about its effect. */
-export const createTestPod = (ctx: StepContext, machine: string): TestPod => {
-  const manifest = buildManifest(ctx, machine)
-  const path = `/api/v1/namespaces/${probeNamespace}/pods/${manifest.metadata.name}`
-  let isStarted = false
-
-  const poll = (): Promise<TestPodFailures> =>
-    queryApiServer(ctx, async (client): Promise<TestPodFailures> => {
-      if (!isStarted) await client.delete(path, { graceMs: 0 })
-      const pod = (await client.find<Pod>(path)) ?? ((await client.create(manifest)) as Pod)
-      // The next poll replaces a pod that has terminated.
-      isStarted = !isFinished(pod)
-
-      return inspectPod(ctx, client, pod)
-    }).catch((error: unknown) => {
-      ctx.signal?.throwIfAborted()
-      return toCreationFailure(error)
-    })
-
-  const remove = async (): Promise<void> => {
-    const { signal: _, ...uncancellableCtx } = ctx
-
-    try {
-      await queryApiServer(uncancellableCtx, (client) => client.delete(path, { graceMs: 0 }))
-    } catch (error) {
-      const text = `the pod ${probeNamespace}/${manifest.metadata.name} is left: ${describeError(error)}`
-      ctx.emit({ type: 'note', level: 'warning', text, machine })
-    }
+  if (isRefusal(error)) {
+    // A quota counts the previous test pod until the controller manager, which may be restarting,
+    // has seen it go. A webhook may be restarting, too.
+    const mayEnd = /failed calling webhook|exceeded quota.*used: [^ ]*=[1-9]/.test(cause)
+    return { key: podFailureKeys.refused, message, finalAfterMs: mayEnd ? 60_000 : 0 }
   }
 
-  return { poll, remove }
+  if (/namespaces "\S+" not found|is being terminated|looking up service account/.test(cause)) {
+    return { key: podFailureKeys.noNamespace, message, finalAfterMs: 0 }
+  }
+
+  return { key: podFailureKeys.noApi, message }
+}
+
+/** Each poll starts the pod unless it runs, and inspects it. */
+const createPoll = (ctx: StepContext, test: PodTest): (() => Promise<TestFailure[]>) => {
+  const path = `${testPodsPath}/${test.manifest.metadata.name}`
+  let isStarted = false
+  let failuresOfLastPod: TestFailure[] | undefined
+
+  const poll = async (client: KubernetesClient): Promise<TestFailure[]> => {
+    const create = (manifest: Pod): Promise<Pod> => client.create(manifest) as Promise<Pod>
+    if (!isStarted) await client.delete(path, { graceMs: 0 })
+
+    const pod =
+      (await client.find<Pod>(path)) ?? (await submitTestPod(client, test.manifest, create))
+    isStarted = !isFinished(pod)
+
+    // The failure of a terminated pod stands until the kubelet has reported on its replacement.
+    const isReported = isFinished(pod) || 'containerStatuses' in (pod.status ?? {})
+    if (failuresOfLastPod && !isReported) return failuresOfLastPod
+
+    const failures = await test.inspect(client, pod)
+    failuresOfLastPod = isFinished(pod) ? failures : undefined
+    return failures
+  }
+
+  return () =>
+    queryApiServer(ctx, poll).catch((error: unknown) => {
+      ctx.signal?.throwIfAborted()
+      return [toCreationFailure(error)]
+    })
+}
+
+const removePod = async (ctx: StepContext, pod: Pod): Promise<void> => {
+  const { signal: _, ...uncancellableCtx } = ctx
+  const path = `${testPodsPath}/${pod.metadata.name}`
+
+  try {
+    await queryApiServer(uncancellableCtx, (client) => client.delete(path, { graceMs: 0 }))
+  } catch (error) {
+    const text = `the pod ${podName(pod)} is left: ${describeError(error)}`
+    ctx.emit({ type: 'note', level: 'warning', text })
+  }
+}
+
+/** The key is the subject, so that a failure continues in the replacement of a terminated pod. */
+const toPodFailure = ({ key, message, finalAfterMs, crashes }: TestFailure): PodFailure => ({
+  kind: 'failed',
+  subject: key,
+  reason: message,
+  finalAfterMs,
+  ...(crashes === undefined ? {} : { crashes }),
+})
+
+/** Returns the failures once all are accepted, one is final, or the time is up. */
+export const runTestPod = (ctx: StepContext, test: PodTest): Promise<TestFailure[]> => {
+  const { signal, clock }: ApiAccess = ctx
+  const { manifest, goal, isAccepted } = test
+  const poll = createPoll(ctx, test)
+  const findFinal = trackStuckPods(clock)
+  let failures: TestFailure[] = []
+
+  const attempt = async (): Promise<TestFailure[] | undefined> => {
+    failures = await poll()
+    const openFailures = failures.filter((failure) => !isAccepted(failure))
+    if (openFailures.length === 0) return failures
+
+    return findFinal(openFailures.map(toPodFailure)).length > 0 ? failures : undefined
+  }
+
+  const waitsFor = `the test pod ${podName(manifest)} to ${goal}`
+  return until(
+    { everyMs: 400, withinMs, signal, clock, waitsFor },
+    attempt,
+    () => failures,
+  ).finally(() => removePod(ctx, manifest))
 }

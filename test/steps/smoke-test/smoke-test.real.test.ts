@@ -133,6 +133,13 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
   describe('a new configuration of a node on which a quota allows no test pod', () => {
     const path = configSmokeTestPaths['machines/configure']
     beforeAll(async () => {
+      await server.client.create({
+        apiVersion: 'v1',
+        kind: 'Node',
+        metadata: { name: 'w-1' },
+        status: { conditions: [{ type: 'Ready', status: 'True' }] },
+      })
+
       const [metadata, hard] = [{ name: 'none', namespace: probeNamespace }, { pods: '0' }]
       const quota = await server.client.create({
         apiVersion: 'v1',
@@ -151,9 +158,11 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
      * A machine that would not survive a reboot with the configuration `bad`, and whose haproxy
      * would not in any case.
      */
-    const setUpMachine = async (content) => {
+    const setUpMachine = async (content, { acceptLoss = true, isRecordOld = false } = {}) => {
       const fleet = fakeFleet(demo.machines, (script, { files, scripts }) => {
         if (script.startsWith('rm -f ')) files.delete(script.slice('rm -f '.length))
+        if (script.startsWith('find ')) return { stdout: isRecordOld ? path : '' }
+
         const missing =
           String(files.get(kubeletConfigPath).content) === 'bad' ? 'boot /absent is missing\n' : ''
         return {
@@ -168,6 +177,8 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       const ctx = createAddonContext(server, undefined, {
         fleet,
         facts: async () => ({ files: machine.digests(), units: { 'kubelet.service': 'active' } }),
+        acceptLoss,
+        inService: async () => true,
         desired: async () => [],
         invalidateCache: () => {},
         emit: ({ text }) => notes.push(text),
@@ -189,7 +200,8 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
 
       const runInterrupted = (desired) => {
         const work = buildWriteStep(desired, () => Promise.reject(new Error('connection lost')))
-        return expect(withConfigSmokeTest(work, path).run(ctx, 'w-1')).rejects.toThrow(
+        const earlierCtx = { ...ctx, fleet: { machine: () => machine } }
+        return expect(withConfigSmokeTest(work, path).run(earlierCtx, 'w-1')).rejects.toThrow(
           'connection lost',
         )
       }
@@ -204,6 +216,24 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
           wrap(buildWriteStep(desired), path).run(ctx, 'w-1'),
       }
     }
+
+    it('is refused by the plan and by the step without --accept-loss', async () => {
+      const { run, observe, configuration } = await setUpMachine('good', { acceptLoss: false })
+      const problem = { code: problemCodes['node-not-testable'] }
+
+      expect((await observe('better')).losses).toMatchObject([{ loses: 'test', problem }])
+      expect(await catchProblem(run('better'))).toMatchObject(problem)
+      expect(await configuration()).toBe('good')
+    })
+
+    it('is not compared with a baseline that has expired', async () => {
+      const { run, runInterrupted, notes } = await setUpMachine('good', { isRecordOld: true })
+      await runInterrupted('bad')
+
+      await run('bad')
+
+      expect(notes.at(-1)).toMatch(/a reboot is not tested.*interrupted/)
+    })
 
     it.each(['good', 'bad'])(
       'stays if the node is no worse than with a %s one, and names what is not tested',
@@ -224,7 +254,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       expect(await observe('bad')).toMatchObject({ state: 'todo', interrupts: ['kubelet'] })
       expect(await catchProblem(run('bad'))).toMatchObject({
         code: problemCodes['configuration-taken-back'],
-        data: { reason: '/absent is missing' },
+        data: { reason: '/absent is missing', log: '' },
       })
       expect([await configuration(), await observe('good')]).toEqual(['good', { state: 'done' }])
     })

@@ -1,0 +1,95 @@
+// Tests the connections of a test pod, and compares them with those of the probe pods, which started
+// before the change.
+
+import { fallBackTo } from '../../base/trace.js'
+import type { KubernetesClient } from '../../client/kubernetes.js'
+import { getControllerRef, listPodsOnNode } from '../../drain/pods.js'
+import { diagnosePod } from '../../drain/stuck-pods.js'
+import type { Cluster } from '../../model/cluster.js'
+import type { PodFacts } from '../../model/observed.js'
+import type { ProbeResponse } from '../../observe/live.js'
+import { toPodFacts } from '../../observe/objects.js'
+import { isProbePod, queryProbes } from '../../observe/probes.js'
+import { probePort } from '../../render/probe.js'
+import { testPodsPath } from './manifest.js'
+import type { TestFailure } from './test-pod.js'
+
+/** A resolver waits 5 s before it repeats a query. */
+const call = { deadlineMs: 8000 }
+
+/** Longer than a restarted kubelet needs to report CoreDNS as ready again. */
+const confirmationMs = 20_000
+
+export const testConnections = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  pod: PodFacts,
+): Promise<TestFailure[]> => {
+  const responses = await queryProbes(client, cluster, call, pod)
+  return responses
+    .filter(({ ok }) => !ok)
+    .map(({ target, detail }) => ({
+      key: target,
+      message: `a new pod does not reach ${target}: ${detail}`,
+      finalAfterMs: confirmationMs,
+    }))
+}
+
+/** Two probe pods are enough, because at most one of them is on the changed node. */
+const queryOlderPods = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+): Promise<ProbeResponse[]> => {
+  const { items } = await client.list(testPodsPath)
+  const pods = items.map(toPodFacts).filter((pod) => isProbePod(pod) && pod.ready)
+  const queries = pods.slice(0, 2).map((pod) => queryProbes(client, cluster, call, pod))
+
+  return (await Promise.all(queries)).flat()
+}
+
+const isReached = (responses: readonly ProbeResponse[], target: string): boolean =>
+  responses.some((response) => response.target === target && response.ok)
+
+/** The targets that the probe pods do not reach. They stand in for a missing baseline. */
+export const listTargetsUnreachedByAll = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+): Promise<string[]> => {
+  const responses = await queryOlderPods(client, cluster)
+  const targets = new Set(responses.map(({ target }) => target))
+  return [...targets].filter((target) => !isReached(responses, target))
+}
+
+/** Whether the node is overloaded, or may still be starting kube-proxy or its network plugin. */
+const isNodeBusy = async (
+  client: KubernetesClient,
+  { namespace, name, node = '' }: PodFacts,
+): Promise<boolean> => {
+  const response = await client
+    .proxyPod({ namespace, name, port: probePort }, '/healthz', { deadlineMs: 2000 })
+    .catch(fallBackTo(undefined))
+  if (!response) return true
+
+  const pods = await listPodsOnNode(client, node)
+  return pods
+    .filter((pod) => getControllerRef(pod)?.kind === 'DaemonSet')
+    .some((pod) => diagnosePod(pod)?.kind === 'starting')
+}
+
+/**
+ * A failed connection is evidence against a change only while the pod responds promptly, and older
+ * pods reach the same target. Other failures are waited for.
+ */
+export const weighConnectionFailures = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  pod: PodFacts,
+  failures: readonly TestFailure[],
+): Promise<TestFailure[]> => {
+  if (failures.length === 0) return []
+
+  const responses = (await isNodeBusy(client, pod)) ? [] : await queryOlderPods(client, cluster)
+  return failures.map((failure) =>
+    isReached(responses, failure.key) ? failure : { ...failure, finalAfterMs: undefined },
+  )
+}
