@@ -32,7 +32,7 @@ import { type HelmCall, runHelm } from './helm.js'
 import { isReplaceable } from './kinds.js'
 import { requireLossesAccepted } from './losses.js'
 import { isDeclarationOf, prepareDeparture, takeOverObjects } from './moves.js'
-import { runUnlessPodsRejected } from './ready.js'
+import { runUnlessPodsStuck } from './ready.js'
 import {
   isForeignRevision,
   type RecordedRelease,
@@ -124,7 +124,7 @@ const requireValid = async (
 }
 
 /**
- * Runs `helm upgrade`. If a policy rejects the pods, helm would wait until its timeout. This throws
+ * Runs `helm upgrade`. If a pod is stuck, helm would wait until its timeout. This throws
  * addon-not-ready early instead, and leaves the release failed, as helm would.
  */
 const upgrade = async (
@@ -135,7 +135,7 @@ const upgrade = async (
 ): Promise<void> => {
   const startMs = performance.now()
 
-  // A hook that is still running can change the policy. So with hooks, a rejection only counts once
+  // A hook that is still running can change the policy. So with hooks, a failure only counts once
   // helm has updated the workload.
   const isApplied = ({ metadata: { uid, generation } }: KubernetesObject): boolean =>
     !desired?.hasHooks ||
@@ -144,7 +144,7 @@ const upgrade = async (
     )
 
   const awaitedObjects = managedRelease.chart?.wait === false ? [] : (desired?.objects ?? [])
-  const reasons = await runUnlessPodsRejected(ctx, awaitedObjects, isApplied, (signal) =>
+  const reasons = await runUnlessPodsStuck(ctx, call.release, awaitedObjects, isApplied, (signal) =>
     runHelm({ ...ctx, signal }, call),
   )
   if (!reasons) return
@@ -292,7 +292,12 @@ const waitForNamespacesAndCrds = async (ctx: StepContext): Promise<void> => {
   }
 
   await until(
-    { everyMs: 500, withinMs: 30_000, signal: ctx.signal },
+    {
+      waitsFor: 'the namespaces and CRDs of your manifests',
+      everyMs: 500,
+      withinMs: 30_000,
+      signal: ctx.signal,
+    },
     () => queryApiServer(ctx, allExist),
     () => true,
   )

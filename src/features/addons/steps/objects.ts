@@ -219,7 +219,12 @@ const waitForUninstalled = async (
   }
 
   await until(
-    { everyMs: 500, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
+    {
+      waitsFor: `the releases in ${namespaces.join(', ')} to be uninstalled`,
+      everyMs: 500,
+      withinMs: getAddonTimeoutSeconds(ctx) * 1000,
+      signal: ctx.signal,
+    },
     areUninstalled,
     () => {
       throw problemError('addon-not-ready', {

@@ -1,22 +1,22 @@
-// Waits for add-on objects to become ready, and gives up early if a Job fails or an admission
-// policy rejects the pods.
+// Waits for add-on objects to become ready, and gives up early if a Job fails or a pod is stuck.
 
 import { dirname } from 'node:path/posix'
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { until } from '../../../base/until.js'
+import { whileWaiting } from '../../../base/waiting.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { formatObjectName } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
+import type { PodFailure } from '../../../drain/stuck-pods.js'
 import { problemError } from '../../../model/problem.js'
-import { dryRunCreate, isPolicyRejection } from '../../../observe/restrictions.js'
+import { readWorkloadFailures } from '../../../observe/pod-failures.js'
+import { monitorPods } from '../../../observe/pod-monitor.js'
+import { isPolicyRejection } from '../../../observe/restrictions.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
-import {
-  describeUnready,
-  findLastEventMessage,
-  getUnreadyReason,
-  hasCondition,
-} from '../observe.js'
+import { listUnfinishedSteps } from '../../../steps/unfinished-steps.js'
+import { findRelease } from '../client.js'
+import { describeUnready, getUnreadyReason, hasCondition } from '../observe.js'
 import { getAddonTimeoutSeconds } from './apply.js'
 
 /**
@@ -44,104 +44,82 @@ const readFinalState = async (
   return lastSeen
 }
 
-interface Workload {
-  template?: { metadata?: object; spec?: { volumes?: object[] } }
-  volumeClaimTemplates?: KubernetesObject[]
-}
+/** helm creates custom resources last, and one of them may be a policy exception. */
+const chartPolicyGraceMs = 10_000
+
+/** A full quota does not count, because quota is freed when the old pods terminate. */
+const isRefusedByPolicy = ({ kind, reason }: PodFailure): boolean =>
+  kind === 'not-created' &&
+  isPolicyRejection({ text: reason }) &&
+  !reason.includes('exceeded quota')
 
 /**
- * Why an admission policy rejects a workload's pods. The controller's report may predate a fix, so
- * a dry run confirms it.
+ * Why the pods of these objects are not ready. Only a policy is final while machines or charts
+ * still change in parallel: they may bring the missing node, registry login or Secret.
  */
-const findPolicyRejection = async (
+const readFailures = async (
   client: KubernetesClient,
-  live: KubernetesObject,
-): Promise<string | undefined> => {
-  const { template, volumeClaimTemplates = [] } = (live.spec ?? {}) as Workload
-  if (!template) return undefined
-
-  const hasFailed =
-    hasCondition(live, 'ReplicaFailure') ||
-    (await findLastEventMessage(client, live, 'FailedCreate'))
-  if (!hasFailed) return undefined
-
-  const pvcVolumes = volumeClaimTemplates.map(({ metadata: { name } }) => ({
-    name,
-    persistentVolumeClaim: { claimName: name },
-  }))
-  const spec = { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...pvcVolumes] }
-  const pod = { metadata: { ...template.metadata, generateName: `${live.metadata.name}-` }, spec }
-
-  const rejection = await dryRunCreate(
-    client,
-    `/api/v1/namespaces/${live.metadata.namespace}/pods`,
-    pod,
-    { deadlineMs: 15_000 },
+  objects: readonly KubernetesObject[],
+  source: 'chart' | 'manifest',
+): Promise<PodFailure[]> => {
+  const lists = await mapWithConcurrency(objects, 8, (live) => readWorkloadFailures(client, live))
+  const mayBeRepaired = listUnfinishedSteps().some(
+    ({ id, machine }) => machine !== undefined || (source === 'manifest' && id === 'addons/charts'),
   )
 
-  // A quota rejection does not count, because quota is freed when the old pods terminate.
-  return rejection && isPolicyRejection(rejection) && !rejection.text.includes('exceeded quota')
-    ? rejection.text
-    : undefined
+  return lists.flat().map((failure) => {
+    if (isRefusedByPolicy(failure)) {
+      return { ...failure, finalAfterMs: source === 'chart' ? chartPolicyGraceMs : 0 }
+    }
+
+    const { kind, subject, reason } = failure
+    return mayBeRepaired ? { kind, subject, reason } : failure
+  })
 }
 
 /**
- * How long a rejection is tolerated. helm creates custom resources last, and one of them may be a
- * policy exception.
+ * Runs `work`, which applies the `declared` objects of a release and waits for them. If a pod is
+ * stuck, aborts `work` and returns the reason. `isApplied` tells whether `work` has already updated
+ * a live object.
  */
-const graceMs = 10_000
-
-/**
- * Runs `work`, which applies the `declared` objects and waits for them. If a policy keeps rejecting
- * a workload's pods, aborts `work` and returns the reason. `isApplied` tells whether `work` has
- * already updated a live object.
- */
-export const runUnlessPodsRejected = async (
+export const runUnlessPodsStuck = async (
   ctx: StepContext,
+  release: { name: string; namespace: string },
   declared: readonly KubernetesObject[],
   isApplied: (live: KubernetesObject) => boolean,
   work: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<string | undefined> => {
   const stop = new AbortController()
   const signal = AbortSignal.any([stop.signal, ...(ctx.signal ? [ctx.signal] : [])])
-  const workloads = declared.filter(({ spec }) => (spec as Workload | undefined)?.template)
-  const rejectedSinceMs = new Map<KubernetesObject, number>()
+  const monitor = monitorPods(ctx)
+  // helm does not wait for a Job.
+  const workloads = declared.filter(({ apiVersion }) => apiVersion === 'apps/v1')
 
-  const poll = async (client: KubernetesClient): Promise<string | undefined> => {
-    for (const object of workloads) {
-      const live = await findLiveObject(client, object)
-      const rejection =
-        live &&
-        getUnreadyReason(live) &&
-        isApplied(live) &&
-        (await findPolicyRejection(client, { ...live, spec: object.spec }))
-      if (!rejection) {
-        rejectedSinceMs.delete(object)
-        continue
-      }
+  const read = async (client: KubernetesClient): Promise<PodFailure[]> => {
+    // While helm still fetches the chart, the pods are those of the previous revision.
+    const [latest] = await findRelease(client, release)
+    if (!latest?.status.startsWith('pending-')) return []
 
-      const sinceMs = rejectedSinceMs.get(object) ?? performance.now()
-      if (performance.now() - sinceMs >= graceMs) return `${formatObjectName(object)}: ${rejection}`
-      rejectedSinceMs.set(object, sinceMs)
-    }
-
-    return undefined
+    const found = await mapWithConcurrency(workloads, 8, (object) => findLiveObject(client, object))
+    const unready = found.filter((live) => live !== undefined).filter(getUnreadyReason)
+    return readFailures(client, unready.filter(isApplied), 'chart')
   }
 
-  const retryOptions = {
-    everyMs: 2000,
-    withinMs: Number.POSITIVE_INFINITY,
-    signal,
-    isTransient: () => true,
-  }
+  const poll = async (): Promise<string | undefined> =>
+    (await monitor.findStuck(read)).length > 0 ? monitor.describe() : undefined
 
-  const rejectionWatch = until(retryOptions, () => queryApiServer({ ...ctx, signal }, poll), String)
-  const completion = work(signal).then(() => undefined)
+  const wait = {
+    waitsFor: () => monitor.explain(`the release ${release.namespace}/${release.name} to be ready`),
+    withinMs: getAddonTimeoutSeconds(ctx) * 1000,
+  }
+  const completion = whileWaiting(wait, () => work(signal)).then(() => undefined)
+  const podWatch = until({ waitsFor: null, everyMs: 500, withinMs: Infinity, signal }, poll, String)
+
   try {
-    return await Promise.race([completion, rejectionWatch])
+    return await Promise.race([completion, podWatch])
   } finally {
     stop.abort()
-    await Promise.allSettled([completion, rejectionWatch])
+    await Promise.allSettled([completion, podWatch])
   }
 }
 
@@ -154,7 +132,7 @@ export const waitForReady = async (
   objects: readonly KubernetesObject[],
   onState: (live: KubernetesObject) => void,
 ): Promise<void> => {
-  const startMs = performance.now()
+  const monitor = monitorPods(ctx)
   let pending = objects.filter(getUnreadyReason)
   const failed: KubernetesObject[] = []
 
@@ -167,9 +145,7 @@ export const waitForReady = async (
     onState(state)
     if (!getUnreadyReason(state)) return []
 
-    if (!live || hasCondition(live, 'Failed') || (await findPolicyRejection(client, live))) {
-      failed.push(state)
-    }
+    if (!live || hasCondition(live, 'Failed')) failed.push(state)
     return [state]
   }
 
@@ -178,21 +154,27 @@ export const waitForReady = async (
       queryApiServer(ctx, (client) => pollObject(client, lastSeen)),
     )
     pending = unreadyObjects.flat()
+    if (pending.length === 0 || failed.length > 0) return true
 
-    return pending.length === 0 || failed.length > 0 || undefined
+    const stuck = await monitor.findStuck((client) => readFailures(client, pending, 'manifest'))
+    if (stuck.length === 0) return undefined
+
+    const seconds = monitor.getElapsedSeconds()
+    throw problemError('addon-not-ready', { seconds, reasons: monitor.describe() })
   }
 
+  const waitsFor = (): string =>
+    monitor.explain(`${pending.slice(0, 3).map(formatObjectName).join(', ')} to be ready`)
+
   const failedEarly = await until(
-    { everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
+    { waitsFor, everyMs: 1000, withinMs: getAddonTimeoutSeconds(ctx) * 1000, signal: ctx.signal },
     poll,
     () => false,
   )
 
   if (pending.length === 0) return
 
-  const seconds = failedEarly
-    ? Math.round((performance.now() - startMs) / 1000)
-    : getAddonTimeoutSeconds(ctx)
+  const seconds = failedEarly ? monitor.getElapsedSeconds() : getAddonTimeoutSeconds(ctx)
   const reasons = await queryApiServer(ctx, (client) =>
     describeUnready(client, (failedEarly ? failed : pending).slice(0, 5)),
   )
