@@ -69,7 +69,7 @@ const toReport = ({ waitsFor, withinMs, startedMs }: Wait, nowMs: number): WaitR
 }
 
 /**
- * Reports what `work` waits for: once a wait lasts, when its subject or limit changes, and as a
+ * Reports what `work` waits for: once a wait lasts, when its subject changes, and as a
  * reminder. Reports undefined when it is over. A nested call takes over the waits of its own work.
  */
 export const watchWaits = async <T>(
@@ -83,8 +83,7 @@ export const watchWaits = async <T>(
   const isDue = (report: WaitReport | undefined, nowMs: number): boolean => {
     if (!report || !lastReport) return report !== lastReport
 
-    const isSame =
-      report.waitsFor === lastReport.waitsFor && report.withinMs === lastReport.withinMs
+    const isSame = report.waitsFor === lastReport.waitsFor
     return nowMs - reportedAtMs >= (isSame ? reminderMs : minReportIntervalMs)
   }
 

@@ -129,7 +129,13 @@ export const requireQuorumWithoutMember = async (
   }
 
   await until(
-    { everyMs: pollIntervalMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
+    {
+      waitsFor: `etcd to have a quorum without ${machine}`,
+      everyMs: pollIntervalMs,
+      withinMs: timeoutMs,
+      signal: access.signal,
+      clock: access.clock,
+    },
     isSafeToStop,
     () => {
       throw problemError('etcd-quorum-at-risk', { machine, ...lastCounts }, { machine })

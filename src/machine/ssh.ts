@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pause } from '../base/clock.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError, fallBackTo, traceCommand } from '../base/trace.js'
+import { whileWaiting } from '../base/waiting.js'
 import type { FileSpec } from '../model/managed-file.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -39,7 +40,7 @@ import {
 import { buildPinnedAddressOptions, resolveSshLogin, type SshLogin } from './ssh-login.js'
 import { buildSshArgv, getControlPath, type SshTarget } from './ssh-target.js'
 import { traceChild } from './trace-child.js'
-import { uploadOverSsh } from './upload.js'
+import { stallMs, uploadOverSsh } from './upload.js'
 import { packFiles, unpackScript } from './write-files.js'
 
 /**
@@ -147,7 +148,18 @@ export class SshMachine implements Machine {
 
     const copy = async (): Promise<undefined> => {
       this.#target.check?.()
-      await uploadOverSsh(this.argv(), login, localPath, remotePath, options)
+
+      const startedMs = performance.now()
+      let withinMs = stallMs
+      const onProgress = (bytes: number): void => {
+        withinMs = performance.now() - startedMs + stallMs
+        options.onProgress?.(bytes)
+      }
+
+      const waitsFor = `the upload of ${remotePath} to ${this.name}`
+      await whileWaiting({ waitsFor, withinMs: () => withinMs, isFallback: true }, () =>
+        uploadOverSsh(this.argv(), login, localPath, remotePath, { ...options, onProgress }),
+      )
     }
 
     await traceCommand(

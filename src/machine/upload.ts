@@ -10,7 +10,7 @@ import { sshFailureStatus, toSshConnectionError } from './ssh-errors.js'
 import type { SshLogin } from './ssh-login.js'
 
 /** A transfer without progress is aborted after this time. */
-const stallMs = 60_000
+export const stallMs = 60_000
 
 const toUploadError = (machine: string, path: string, stderr: string): Error => {
   if (/no space left on device|disk quota exceeded/i.test(stderr)) {

@@ -148,7 +148,13 @@ export const waitForFencedMachine = async (
   }
 
   await until(
-    { everyMs: 1000, withinMs: cleanupTimeoutMs, signal: ctx.signal, clock: ctx.clock },
+    {
+      waitsFor: () => `${machine} to recover from its fencing (${reason})`,
+      everyMs: 1000,
+      withinMs: cleanupTimeoutMs,
+      signal: ctx.signal,
+      clock: ctx.clock,
+    },
     hasRecovered,
     () => {
       throw problemError('fenced-machine-not-back', { reason }, { machine })
