@@ -54,7 +54,7 @@ export const toStaleNodeProblem = (
     names: nodes.map(({ metadata }) => metadata.name).join(' '),
     effect: isBlocked
       ? `The rollout of ${blockedDaemonSets.join(' and ')} could not complete`
-      : 'Rollouts of DaemonSets such as kube-proxy can hang there',
+      : 'It can block the rollouts of DaemonSets, and prevents certs rotate-ca',
   }
 
   return problem('stale-node', data, { severity: isBlocked ? 'error' : 'warning' })

@@ -90,7 +90,7 @@ export const findStrayManifests = (
 
   if (originals.length === 0) return undefined
 
-  // A running kubelet stops a pod when any file that declares it disappears.
+  // If any file of a pod disappears, a running kubelet stops the pod until its next scan (20 s).
   const repair = `systemctl stop kubelet && ${moves.join(' && ')}; systemctl start kubelet`
   return { originals, evidence: findings.join(', '), repair }
 }

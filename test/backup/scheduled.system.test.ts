@@ -202,6 +202,7 @@ describe('a scheduled backup', () => {
     expect((await run()).output).toBe('')
     expect(readdirSync(tempPath('state')).sort()).toEqual([
       'backup-authorities',
+      'backup-mount',
       'newest-backup',
       'proven-backup',
     ])

@@ -41,20 +41,17 @@ describe('check', () => {
 
   it('passes after the hints of a change that leftovers would have stopped halfway', async () => {
     const copy = `${manifests}/the old one`
-    const pid = await ssh(file, 'cp-1', `cp ${manifests}/etcd.yaml '${copy}'; pidof etcd`)
+    const pid = await ssh(file, 'cp-1', `cp ${manifests}/kube-scheduler.yaml '${copy}'; pidof etcd`)
     await kubectl(file, 'create', '-f', write('stale-node', JSON.stringify(staleNode)))
     await expect
       .poll(async () => (await kubectl(file, 'get', 'pods', '-A', '-o', 'wide')).out, waitOptions)
       .toMatch(/kube-proxy.*w-old/)
     expect((await ok(['up', file])).err).toMatch(/warning Q4436.*warning Q4456/s)
 
-    const changedFile = writeWith({
-      etcd: { extraArgs: { 'log-level': 'warn' } },
-      kubeProxy: { config: { configSyncPeriod: '20m' } },
-    })
+    const changedFile = writeWith({ controlPlane: { extraArgs: { scheduler: { v: '2' } } } })
     const { err } = await run(['up', changedFile])
     writeWith({})
-    expect(err).toMatch(/error Q4436.*the old one.*error Q4456.*w-old/s)
+    expect(err).toMatch(/warning Q4456.*w-old.*error Q4436.*the old one/s)
 
     await followHints(err, ok)
     await expect.poll(readFailures, waitOptions).toEqual({})

@@ -17,7 +17,7 @@ const file = 'shop.yaml'
 beforeAll(start)
 
 it('names a copy of a manifest and a stale Node before any change, with hints that work', async () => {
-  const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
+  const manifest = '/etc/kubernetes/manifests/kube-scheduler.yaml'
   const apiServerPid = await sh('cp-1', `cp ${manifest} ${manifest}.bak; pgrep -x kube-apiserver`)
   await sh('cp-1', `echo '${JSON.stringify(staleNode)}' | kubectl create -f -`)
   await expect
@@ -28,11 +28,12 @@ it('names a copy of a manifest and a stale Node before any change, with hints th
   expect(adoption.err).toMatch(/warning Q4436.*yaml\.bak.*Q4456.*w-old \(has the address of w-1/s)
 
   const { err } = await run(['apply', file])
-  expect(err).toMatch(/error Q4436.*error Q4456.*kube-proxy could not complete/s)
+  expect(err).toMatch(/warning Q4456.*error Q4436/s)
 
   await followHints(err, (args) => ok(...args))
-  await expect.poll(() => sh('cp-1', 'curl -s 127.0.0.1:10248/healthz'), waitOptions).toBe('ok')
-  expect(JSON.parse(await ok('plan', file, '-o', 'json')).refusals).toEqual([])
+  const listRefusals = async () => JSON.parse(await ok('plan', file, '-o', 'json')).refusals
+  await expect.poll(listRefusals, waitOptions).toEqual([])
+  expect(await kubectl('get nodes')).not.toContain('w-old')
   expect(await sh('cp-1', 'pgrep -x kube-apiserver')).toBe(apiServerPid)
 })
 

@@ -23,7 +23,8 @@ of them for each pod.`,
         severity: 'warning',
         host: host.name,
         message: `${strays.evidence}.`,
-        consequence: 'An edit or an upgrade of the manifest may have no effect.',
+        consequence:
+          'An edit or an upgrade of the manifest may have no effect. The correction can restart the pod, so apply it to one host at a time.',
         correction: [strays.repair],
       }
     }

@@ -1102,6 +1102,9 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
       itemAt(live.backups, 0).outcome = 'the folder /mnt/backups does not exist'
     },
   ),
+  falseWhen('backup/recent', 'Q5966', 'the share is read-only', 'cp-1', /read-only/, (_, live) => {
+    itemAt(live.backups, 0).directoryFault = { reason: '/mnt/backups is read-only for root' }
+  }),
   unknownWhen('backup/recent', 'no control plane responds', (_, live) => {
     live.backups = [{ machine: 'cp-1' }]
   }),

@@ -31,9 +31,10 @@ describe('a Node', () => {
   const evaluate = async ({
     name = 'w-old',
     ready = 'Unknown',
-    podOwner = 'kube-proxy',
+    daemonSet = 'calico-node',
+    podOwner = daemonSet,
     maxUnavailable = 1,
-    plan = planWith(updates('DaemonSet kube-system/kube-proxy')),
+    plan = planWith(updates(`DaemonSet kube-system/${daemonSet}`)),
   }): Promise<string | undefined> => {
     const namespace = 'kube-system'
     const ownerReferences = [{ controller: true, kind: 'DaemonSet', name: podOwner }]
@@ -41,7 +42,7 @@ describe('a Node', () => {
       nodes: { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } },
       pods: { metadata: { namespace, ownerReferences } },
       daemonsets: {
-        metadata: { namespace, name: 'kube-proxy' },
+        metadata: { namespace, name: daemonSet },
         spec: { updateStrategy: { rollingUpdate: { maxUnavailable } } },
         status: { desiredNumberScheduled: 5 },
       },
@@ -55,7 +56,7 @@ describe('a Node', () => {
   it.each([
     ['error', 'it blocks a rollout', {}],
     ['error', 'it uses up a percentage', { maxUnavailable: '20%' }],
-    ['error', 'an upgrade continues', { plan: { ...planWith(), version: { from: 'a', to: 'b' } } }],
+    ['warning', 'quorate completes the rollout itself', { daemonSet: 'kube-proxy' }],
     ['warning', 'the rollout can pass it', { maxUnavailable: '25%' }],
     ['warning', 'the DaemonSet has no pod there', { podOwner: 'other' }],
     ['warning', 'nothing rolls out', { plan: planWith() }],

@@ -7,7 +7,6 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { NodeClient } from '../../../drain/access.js'
 import { getControllerRef, listPodsOnNode, type Pod } from '../../../drain/pods.js'
 import type { Cluster } from '../../../model/cluster.js'
-import { hasKubeProxy } from '../../../model/node.js'
 import { listPlannedSteps, type Plan } from '../../../model/plan.js'
 import type { Problem } from '../../../model/problem.js'
 import {
@@ -33,6 +32,9 @@ export interface UnmanagedNodes {
 }
 
 const noNodes: UnmanagedNodes = { running: [], stale: [], blockedDaemonSets: [] }
+
+/** quorate replaces the pods of kube-proxy itself if necessary, and old probe pods work as well. */
+const unaffectedDaemonSets = ['DaemonSet kube-system/kube-proxy', 'DaemonSet quorate-system/probe']
 
 /** How many unavailable pods stop a rollout. Kubernetes rounds a percentage up. */
 const getUnavailableLimit = ({ spec, status }: DaemonSet): number => {
@@ -116,9 +118,8 @@ export const evaluateStaleNodes = (
     .filter(({ action }) => action === 'update')
     .map(({ of }) => of)
 
-  // An interrupted upgrade may have updated the object already, and still waits for its pods.
-  if (plan.version && hasKubeProxy(cluster)) updatedObjects.push('DaemonSet kube-system/kube-proxy')
-
-  const blockedRollouts = blockedDaemonSets.filter((name) => updatedObjects.includes(name))
+  const blockedRollouts = blockedDaemonSets
+    .filter((name) => updatedObjects.includes(name))
+    .filter((name) => !unaffectedDaemonSets.includes(name))
   return [toStaleNodeProblem(cluster, stale, blockedRollouts)]
 }
