@@ -33,11 +33,12 @@ const parseDirectoryFacts = (folder: string, output: string): Partial<BackupFact
   return vanishedBackup ? { vanishedBackup } : {}
 }
 
+/** Undefined if the machine does not respond. */
 const observeDirectory = async (
   machine: Pick<Machine, 'sh'>,
   folder: string,
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
-): Promise<Partial<BackupFacts>> => {
+): Promise<Partial<BackupFacts> | undefined> => {
   const script = guestScript('observe/backup-directory.sh', {
     config: backupConfigPath,
     folder,
@@ -51,7 +52,7 @@ const observeDirectory = async (
     .sh(script, { timeoutMs, ...(signal ? { signal } : {}) })
     .catch(fallBackTo(undefined))
 
-  return result ? parseDirectoryFacts(folder, result.stdout) : {}
+  return result && parseDirectoryFacts(folder, result.stdout)
 }
 
 /** Reads the state of the scheduled backups from one control plane. */
@@ -78,6 +79,7 @@ export const observeBackups = async (
   // A second call, so that a machine that is off fails within the short timeout.
   const directoryFacts =
     since && folder?.startsWith('/') ? await observeDirectory(machine, folder, call) : {}
+  if (!directoryFacts) return { machine: machine.name }
 
   return {
     machine: machine.name,

@@ -1,6 +1,7 @@
 // Finds stale Nodes: those that are no machine of the cluster file, and have no kubelet. A DaemonSet
 // counts its pod on such a Node as unavailable, which uses up the `maxUnavailable` of its rollouts.
 
+import { formatClusterArgument } from '../machine/ssh-hint.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
 
@@ -49,7 +50,7 @@ export const toStaleNodeProblem = (
 ): Problem => {
   const isBlocked = blockedDaemonSets.length > 0
   const data = {
-    cluster: cluster.name,
+    cluster: formatClusterArgument(cluster),
     nodes: nodes.map((node) => describeUnmanagedNode(cluster, node)).join(', '),
     names: nodes.map(({ metadata }) => metadata.name).join(' '),
     effect: isBlocked
