@@ -1,9 +1,10 @@
 #!/bin/sh
 # Finds out whether a unit runs with its new configuration. Runs over SSH.
+# Requires guest/observe/fatal-lines.sh before it.
 #   unit    a systemd unit
 #   verb    workers: prints the child processes of the unit, before a reload
 #           await: waits until the unit is healthy; otherwise prints the reason and exits with 1
-#           log: prints the last lines of its log
+#           log: prints its last fatal log line
 #   before  for await after a reload of a proxy: the output of workers
 : "${unit:?}" "${verb:?}" "${before?}"
 
@@ -47,7 +48,7 @@ await() {
 
   [ -z "$before" ] || max_polls=60
 
-  last_pid='' steady=0 starts=0 polls=0
+  last_pid='' steady=0 starts=0 polls=0 restarts=$(property NRestarts)
   while [ $polls -lt $max_polls ]; do
     state=$(property ActiveState) pid=$(property MainPID)
     case $state in failed | inactive) fail "it is $state" ;; esac
@@ -59,7 +60,9 @@ await() {
     [ "$state" = active ] && is_healthy $steady && exit 0
 
     [ "$pid" = 0 ] || [ "$pid" = "$last_pid" ] || { last_pid=$pid; starts=$((starts + 1)); }
-    [ $starts -le 4 ] || fail 'it ends again after each start'
+    if [ $starts -gt 4 ] || [ "$(property NRestarts)" -gt $((restarts + 4)) ]; then
+      fail 'it ends again after each start'
+    fi
     polls=$((polls + 1))
     sleep 0.25
   done
@@ -71,5 +74,5 @@ await() {
 case $verb in
   workers) workers ;;
   await) await ;;
-  log) journalctl --quiet --no-pager --output=cat --lines=8 --unit="$unit" | cut -c1-300 ;;
+  log) unit_lines "$unit" --since=-3min | last_line ;;
 esac

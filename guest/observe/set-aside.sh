@@ -16,6 +16,8 @@ find -H "$root/var/lib/etcd" -mindepth 1 -maxdepth 1 -type d \( -name before-rec
   -o -name 'before-recovery-earlier-*' \
   -o -name 'before-restore-2*' -o -name 'before-join-2*' -o -name 'before-move-2*' \) 2>/dev/null |
   show etcd
+find -H "$root/var/lib/containerd" "$root/var/lib/kubelet" -mindepth 1 -maxdepth 1 \
+  -name 'before-reset-2*' 2>/dev/null | show files
 find "$root/etc" -xdev -type f -name '*.before-restore-2*' 2>/dev/null | show files
 find "$root/etc" "$root/usr/local" "$root/opt/cni" -xdev -name '*.before-quorate' 2>/dev/null |
   show original

@@ -2,8 +2,8 @@
 # Replaces static pod manifests and kubelet files on a control plane, and waits until the components
 # are healthy with them. Rolls the files back if a previously healthy component fails.
 # guest/steps/await-restart.sh starts this script as a unit, so that it finishes without quorate,
-# and starts it again after a reboot. Requires guest/faults/functions.sh and guest/steps/startup-timeout.sh
-# before it.
+# and starts it again after a reboot. Requires guest/faults/functions.sh,
+# guest/observe/fatal-lines.sh and guest/steps/startup-timeout.sh before it.
 #   trial     its directory. `new` has the new files below their paths. If a component fails,
 #             `failure` gets lines "NAME VALUE"
 #   changed   paths of the files to replace, separated by spaces
@@ -132,26 +132,34 @@ restart() {
 }
 
 # Logs of the containers of this component since the restart, the oldest first.
-logs() {
-  find /var/log/pods/kube-system_"$name"-* -name '*.log' -newer begun -size +0 \
-    -printf '%T@ %p\n' 2>/dev/null | sort -n | cut -d' ' -f2
+logs() { pod_logs "$name" -newer begun; }
+
+find_start_error() { start_error "$name" "$(stat -c %Y begun)" | last_line; }
+
+# Prints the component's own error message, or else the kubelet's reason for not starting it.
+find_error_message() {
+  if [ "$name" = kubelet ]; then
+    unit_lines kubelet.service --since="@$(stat -c %Y begun)" | last_line
+  else
+    logs | pod_lines "$(component_pid)" | last_line | grep . || find_start_error
+  fi
 }
 
-# Prints the component's own error message. Log lines begin with time, stream and a tag; klog writes
-# E1217 for an error and F1217 for a fatal one.
-find_error_message() {
-  [ "$name" = kubelet ] || logs | xargs -r cut -d' ' -f4- > said
-  if [ "$name" = kubelet ] || [ ! -s said ]; then
-    journalctl -u kubelet.service -o cat --since "@$(stat -c %Y begun)" 2>/dev/null |
-      grep -F "${name#kubelet}" > said
-  fi
+# The names of the failing checks of an API server, and the status of a refused request.
+describe_health() {
+  [ "$url" = - ] || request "$url" |
+    sed -n 's/^\[-\]\([a-z/-]*\) .*/\1/p; s/^ *"reason": "\([A-Za-z]*\)".*/\1/p' |
+    paste -sd ' ' | sed 's/..*/ (&)/'
+}
 
-  {
-    grep -E '^E[0-9]{4} |^error|"level":"error"' said
-    [ "$url" = - ] || request "$url" | grep -E '^\[-\]|"message"' | paste -sd ' ' | grep .
-    grep -E \
-      '^F[0-9]{4} |^Error|^panic|^flag provided|^invalid value|"command failed"|"level":"(fatal|panic)"' said
-  } | tail -n 1 | cut -c1-600
+# Starting the unit has reset this counter.
+kubelet_keeps_exiting() { [ "$(systemctl show --property=NRestarts --value kubelet.service)" -ge 4 ]; }
+
+# The kubelet rejects some settings only after it has run for a moment.
+is_steady() {
+  case "$name $changed" in "kubelet "*"${file%/*}/"*) ;; *) return 0 ;; esac
+  sleep 2
+  [ "$(kubelet_process)" = "$pid" ]
 }
 
 # await NAME: waits until a new process has the flags of its manifest and is healthy. Sets `reason`
@@ -163,20 +171,25 @@ await() {
 
   # Until the component has a process, check whether the kubelet is busy instead.
   while pid=$(component_pid); is_patient "$limit" "${pid:-$(kubelet_process)}"; do
-    if [ -z "$pid" ]; then
+    if [ "$waited" -ge 5 ] && kubelet_keeps_exiting; then
+      load_component kubelet
+      reason='ends with an error'
+      return 1
+    elif [ -z "$pid" ]; then
       # The kubelet starts a container again at once, and then after longer and longer pauses.
       if [ -z "$is_late" ] && [ "$(logs | wc -l)" -ge 2 ] && [ -z "$(component_pid)" ]; then
         reason='ends with an error'
         return 1
       fi
-      if [ "$slept" -ge 60 ] && [ -z "$(logs)" ]; then
+      if [ "$slept" -ge 25 ] && [ -z "$(logs)" ] &&
+        { [ "$slept" -ge 60 ] || find_start_error | grep -qvE 'deadline|is reserved'; }; then
         reason="did not start within $waited s"
         return 1
       fi
     elif has_flags "$pid"; then
       [ "$stays" != answered ] || [ -e taking-back ] || ! request -o /dev/null "$url" ||
         touch "stays/$name"
-      if responds "$url" --max-time 10; then
+      if responds "$url" --max-time 10 && is_steady; then
         [ "$stays" = - ] || [ -e taking-back ] || touch "stays/$name"
         # Components that depend on this one may have exited because it was late.
         [ "$waited" -lt 18 ] || is_late=yes
@@ -189,7 +202,7 @@ await() {
     sleep 0.3
   done
 
-  reason="was not healthy after $waited s"
+  reason="was not healthy after $waited s$(describe_health)"
   return 1
 }
 
@@ -227,7 +240,7 @@ roll_back() {
   if await_all $healthy; then
     echo 'taken-back healthy' >> failure
   else
-    echo "taken-back $name $reason: $(find_error_message)" >> failure
+    printf 'afterwards %s\ntaken-back %s\n' "$(find_error_message)" "$name $reason" >> failure
   fi
 }
 

@@ -142,6 +142,7 @@ const workerParts: readonly Part[] = [
   'probes',
   'node-services',
   'startup',
+  'components',
 ]
 
 const coversWorkers = ({ needs }: CheckDefinition): boolean =>

@@ -27,7 +27,11 @@ const readyCheck = defineCheck({
 
       return facts.ready
         ? findingOk(name)
-        : findingFailed(name, describeNotReady('API server', summarizeReadyzFailures(facts.failed)))
+        : findingFailed(
+            name,
+            describeNotReady('API server', summarizeReadyzFailures(facts.failed)),
+            { data: { component: 'kube-apiserver' } },
+          )
     })
 
     return evaluateFindings(

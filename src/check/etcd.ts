@@ -120,7 +120,7 @@ const reportUnreachableMembers = (
   const hint = cluster.etcd.external
     ? { apply: 'start it; quorate does not change your own etcd' }
     : {}
-  const data = { effect: describeImpact(spareVotes), ...hint }
+  const data = { component: 'etcd', effect: describeImpact(spareVotes), ...hint }
 
   const findings = unreachable.map(({ machine, error = 'no response' }) =>
     findingFailed(machine, describeNotReady('etcd', error), { data }),

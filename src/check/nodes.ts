@@ -48,7 +48,9 @@ const readyCheck = defineCheck({
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (node.ready) return findingOk(node.name)
-      return findingFailed(node.name, `node is not Ready (${node.reason || 'no reason'})`)
+      return findingFailed(node.name, `node is not Ready (${node.reason || 'no reason'})`, {
+        data: { component: 'kubelet' },
+      })
     })
 
     const evidence = `${findings.length} of ${findings.length} Ready`

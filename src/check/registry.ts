@@ -8,6 +8,7 @@ import { backupChecks } from './backups.js'
 import { balancerChecks } from './balancer.js'
 import { certificateChecks } from './certificates.js'
 import type { Check } from './check.js'
+import { componentsCheck } from './components.js'
 import { controlPlaneChecks } from './control-plane.js'
 import { dnsChecks } from './dns.js'
 import { endpointNameChecks } from './endpoint-name.js'
@@ -29,6 +30,7 @@ const orderedChecks: readonly Check[] = [
   ...hostedChecks,
   ...balancerChecks,
   ...virtualIpChecks,
+  componentsCheck,
   ...apiRouteChecks,
   ...endpointNameChecks,
   ...certificateChecks,

@@ -1,6 +1,7 @@
 // Polls health checks until all of them pass at the same time. Facts are collected in named groups
 // (`Part`), such as `nodes` or `etcd`. A check `needs` some parts, and optionally `uses` others.
 
+import { whileWaiting } from '../base/waiting.js'
 import type { CheckResult } from '../model/check.js'
 import {
   buildPartContext,
@@ -15,6 +16,7 @@ import {
   type PartObservation,
   pickFromFeatureParts,
 } from '../observe/parts.js'
+import { groupByRootCause } from './causes.js'
 import type { Check } from './check.js'
 import { listRequiredChecks, selectChecks } from './registry.js'
 
@@ -63,6 +65,7 @@ const pollIntervals: Readonly<Record<Part, number>> = {
   'node-services': 2,
   'dns-scale': 5,
   startup: 10,
+  components: 10,
   writes: 10,
   extensions: 10,
   addons: 10,
@@ -136,8 +139,20 @@ class CheckPoller {
   }
 
   /** Returns whether all checks passed before the deadline. */
-  async run(): Promise<boolean> {
+  run(): Promise<boolean> {
     const startedMs = performance.now()
+    const waitsFor = (): string => this.#describePending()
+    const withinMs = (): number => this.#getEndMs(startedMs) - startedMs
+
+    return whileWaiting({ waitsFor, withinMs }, () => this.#pollUntilEnd(startedMs))
+  }
+
+  #describePending(): string {
+    const [cause] = groupByRootCause(this.results.filter((result) => !this.options.accepts(result)))
+    return cause ? `the check ${cause.result.id} (${cause.result.evidence})` : 'the health checks'
+  }
+
+  async #pollUntilEnd(startedMs: number): Promise<boolean> {
     let allPassedAtMs: number | undefined
 
     for (;;) {

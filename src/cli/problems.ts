@@ -23,6 +23,13 @@ const renderExcerpt = (
   ]
 }
 
+/** The causes of a problem, each with its log line. */
+export const renderDiagnosis = ({ diagnosis }: Problem, palette: Palette): string[] =>
+  (diagnosis?.causes ?? []).flatMap(({ machine, text, log }) => [
+    `${palette.dim('cause:')} ${machine ? `${machine}: ` : ''}${text}`,
+    ...(log ? [`${palette.dim('log:')} ${log}`] : []),
+  ])
+
 /**
  * Renders a problem: its message and location, the source line with a marker, and the hint.
  * `readLine` returns the source line at a position, or undefined.
@@ -48,6 +55,7 @@ export const renderProblem = (
     )
   }
 
+  lines.push(...renderDiagnosis(problem, palette).map((line) => `  ${line}`))
   for (const [index, part] of description.remedy.split('\n').entries()) {
     if (part) lines.push(`${index === 0 ? `  ${palette.dim('next:')}` : '       '} ${part}`)
   }
@@ -59,7 +67,13 @@ export const renderProblem = (
 const mergeProblems = (problems: readonly Problem[]): Problem[] => {
   const groups = new Map<string, { problem: Problem; machines: string[] }>()
   for (const problem of problems) {
-    const key = JSON.stringify([problem.code, problem.severity, problem.data, problem.at])
+    const key = JSON.stringify([
+      problem.code,
+      problem.severity,
+      problem.data,
+      problem.at,
+      problem.diagnosis,
+    ])
     const group = groups.get(key) ?? { problem, machines: [] }
     if (problem.machine && !group.machines.includes(problem.machine)) {
       group.machines.push(problem.machine)

@@ -163,12 +163,13 @@ const waitForCopy = async (access: EtcdAccess, machine: MachineSpec): Promise<vo
  * complete one. The data of a previous member is set aside.
  *
  * Throws etcd-data-lost for a voter without data. Such a member is replaced only if the user
- * confirms the loss with `dataLost`, because an unmounted disk looks the same.
+ * confirms the loss with `dataLost`, because an unmounted disk looks the same. A member with data
+ * first gets time to start, unless its log has shown that the data `isDamaged`.
  */
 export const joinMember = async (
   access: MachineAccess,
   machine: MachineSpec,
-  { dataLost = false } = {},
+  { dataLost = false, isDamaged = false } = {},
 ): Promise<void> => {
   const target = access.fleet.machine(machine.name)
   const script = guestScript(
@@ -184,7 +185,7 @@ export const joinMember = async (
   if (state === 'joined') {
     const mayReplace = isVoter && dataLost
     if (!mayReplace) return
-    if (await isMemberServing(access, machine.name, startTimeoutMs)) return
+    if (await isMemberServing(access, machine.name, isDamaged ? 0 : startTimeoutMs)) return
   }
 
   if (isVoter && !dataLost) {

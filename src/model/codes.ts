@@ -1,4 +1,9 @@
-import { getCommandPlaceholders, hintContext } from './hint-context.js'
+import {
+  fillPlaceholders,
+  formatHint,
+  getCommandPlaceholders,
+  hintContext,
+} from './hint-context.js'
 import type { CodeEntry, Problem } from './problem.js'
 import type { ProblemName } from './problem-codes.js'
 import * as texts from './problem-texts.js'
@@ -13,11 +18,6 @@ export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> 
         const [code, name] = key.split(' ')
         return [code, { name, ...entry }]
       }),
-  )
-
-const fillPlaceholders = (template: string, data: Problem['data']): string =>
-  template.replace(/\{(\w+)\}/g, (placeholder, key: string) =>
-    key in data ? String(data[key]) : placeholder,
   )
 
 /** Fills {apply}, {remove} and {start} in a way that fits any cluster, for the reference pages. */
@@ -42,7 +42,7 @@ export const getProblemTexts = (
   return {
     title: entry.title,
     message: fillPlaceholders(entry.message, data),
-    remedy: fillPlaceholders(entry.remedy, data),
+    remedy: problem.diagnosis?.hint ?? formatHint(entry.remedy, data),
     exit: entry.exit,
   }
 }

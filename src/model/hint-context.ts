@@ -37,3 +37,29 @@ export const getCommandPlaceholders = ({
     start: `turn the machine on, or repair its network ${inLab}`,
   }
 }
+
+type Placeholders = Readonly<Record<string, string | number>>
+
+export const fillPlaceholders = (template: string, data: Placeholders): string =>
+  template.replace(/\{(\w+)\}/g, (placeholder, key: string) =>
+    key in data ? String(data[key]) : placeholder,
+  )
+
+const commandWithFileFlag = /\bquorate (?:ssh|kubectl)(?= (?!--file))/g
+
+/** A complete command, so that the file can follow as its last argument. */
+const commandWithFileArgument =
+  /\bquorate (?:check|status|plan|recover|certs renew|etcd (?:members|defrag|alarms)|(?:machine (?:replace|reboot|uncordon)|etcd move-leader) [\w.{}-]*[\w}])(?=$|[.,;] |\n)/g
+
+/** Fills in a hint. Its commands name the user's cluster file, so that they work as they are. */
+export const formatHint = (template: string, data: Placeholders = {}): string => {
+  const { file } = hintContext
+  const withFile = template
+    .replace(commandWithFileFlag, '$& --file {clusterFile}')
+    .replace(commandWithFileArgument, '$& {clusterFile}')
+
+  const values = { ...getCommandPlaceholders(hintContext), ...data }
+  if (file === undefined) return fillPlaceholders(template, values)
+
+  return fillPlaceholders(withFile, { ...values, clusterFile: file })
+}

@@ -37,3 +37,6 @@ export const kubeletKubeconfig = '/etc/kubernetes/kubelet.conf'
  * here; ca.crt can have several.
  */
 export const signingCaPath = `${pkiDir}/signing-ca.crt`
+
+/** Has a copy of each file as quorate last wrote it. guest/observe/machine-facts.sh uses it too. */
+export const recordsDirectory = '/var/lib/quorate/written'

@@ -472,6 +472,7 @@ export const problemCodes = {
   'disk-nearly-full': 'Q5953',
   'machine-would-not-start': 'Q5954',
   'program-differs-from-files': 'Q5955',
+  'component-failing': 'Q5957',
   'backup-overdue': 'Q5961',
   'backup-directory-unusable': 'Q5966',
   'unknown-fault': 'Q6001',

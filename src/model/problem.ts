@@ -9,6 +9,14 @@ export interface Position {
   path?: string
 }
 
+/** Why a problem occurs, as found on the machines. */
+export interface Diagnosis {
+  /** `log` is the component's own line, filtered as in a report. */
+  causes: { machine?: string; text: string; log?: string }[]
+  /** Replaces the usual hint of the problem. */
+  hint?: string
+}
+
 /** An error or warning that the user can act on, as data. model/codes.ts renders its text. */
 export interface Problem {
   code: string
@@ -17,6 +25,7 @@ export interface Problem {
   data: Record<string, string | number>
   at?: Position
   machine?: string
+  diagnosis?: Diagnosis
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { MachineComponents } from './components/facts.js'
 import type { EndpointNameFacts } from './endpoint-name.js'
 
 /**
@@ -27,6 +28,7 @@ export interface Live {
   dnsScale?: number
   nodeServices?: NodeServices[]
   startup?: StartupFacts[]
+  components?: MachineComponents[]
   /** Errors of dry-run creates, for example from a broken admission webhook. */
   blockedWrites?: string[]
   /** Aggregated APIs (APIServices) that are unavailable. */

@@ -33,6 +33,7 @@ import { testApiRoutes } from './api-routes.js'
 import { observeBackups } from './backup-facts.js'
 import { observeBalancer } from './balancer-facts.js'
 import { observeCertificateFiles } from './certificate-files.js'
+import { observeComponents } from './components/facts.js'
 import type { Connections } from './connections.js'
 import { observeEndpointName } from './endpoint-name.js'
 import { observeEtcdDisk } from './etcd-disk.js'
@@ -68,6 +69,7 @@ export type Part =
   | 'node-services'
   | 'dns-scale'
   | 'startup' // what would fail at a machine's next boot
+  | 'components' // the services and static pods of each machine
   | 'writes' // dry-run creates, which test admission
   | 'extensions' // aggregated APIs
   | 'addons'
@@ -291,6 +293,14 @@ const collectStartup = async (ctx: PartContext): Promise<PartObservation> => {
   return { startup: await Promise.all(requests) }
 }
 
+const collectComponents = async (ctx: PartContext): Promise<PartObservation> => {
+  const requests = ctx.cluster.machines.map((machine) =>
+    observeComponents(ctx.fleet.machine(machine.name), ctx.cluster, machine, toRunOptions(ctx)),
+  )
+
+  return { components: await Promise.all(requests) }
+}
+
 const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> => {
   // The dry runs have a long deadline, so they are sent only to a server that is ready.
   const client = await ctx.connections.anyServer.ready(0, {
@@ -433,6 +443,7 @@ export const partCollectors: Readonly<
   nodes: (ctx) => queryList(ctx, '/api/v1/nodes', (items) => ({ nodes: items.map(toNodeFacts) })),
   pods: collectPods,
   startup: collectStartup,
+  components: collectComponents,
   writes: collectBlockedWrites,
   extensions: async (ctx) => ({ deadExtensions: await queryAny(ctx, findUnavailableApiServices) }),
   addons: async (ctx) => ({

@@ -12,6 +12,7 @@ import { interimProxyUnit } from '../render/haproxy.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
 import type { StepContext } from './context.js'
+import { unlessComponentsFail } from './diagnosis/watch.js'
 import { recordPath } from './edits/last-written.js'
 import { stopInterimProxy } from './interim-proxy.js'
 import { notifyPendingUnits } from './notify-units.js'
@@ -82,8 +83,14 @@ const startUnits = async (
     `systemctl start ${unitList}`,
   ].join('')
 
+  // Ctrl-C must not end the script between stopping one proxy and starting the other.
+  const { signal: _, ...uninterruptibleCtx } = ctx
   const target = ctx.fleet.machine(machine)
-  const { exit, stderr } = await target.sh(script, { timeoutMs: 60_000, allowFailure: true })
+  const { exit, stderr } = await unlessComponentsFail(
+    uninterruptibleCtx,
+    [{ machines: [machine], checkId: 'balancer/running' }],
+    (signal) => target.sh(script, { timeoutMs: 60_000, allowFailure: true, signal }),
+  )
   if (exit !== 0) {
     ctx.invalidateCache(machine)
     throw problemError(

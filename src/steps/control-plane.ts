@@ -3,6 +3,7 @@
 // configuration that they run with. The entry point is `startControlPlane`.
 
 import { sha256 } from '../base/sha256.js'
+import { until } from '../base/until.js'
 import type { EtcdAccess } from '../etcd/access.js'
 import { findMachineMember, readMemberList } from '../etcd/members.js'
 import { promoteLearner } from '../etcd/membership.js'
@@ -17,6 +18,7 @@ import type { MachineFacts } from '../model/observed.js'
 import type { InterruptedService } from '../model/plan.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
+import { listPublicNames } from '../observe/components/log-line.js'
 import { apiServerUrl } from '../render/endpoint.js'
 import {
   etcdPatchPath,
@@ -25,6 +27,7 @@ import {
   withoutImageTags,
 } from '../render/kubeadm.js'
 import type { StepContext } from './context.js'
+import { needEtcdQuorum, unlessComponentsFail } from './diagnosis/watch.js'
 import { collectEffects } from './edits/compare.js'
 import { recordPath, withRecords } from './edits/last-written.js'
 import { requireOverwrite, setAsideFiles } from './edits/set-aside.js'
@@ -378,6 +381,7 @@ const restart = async (
   const failure = await restartStaticPods(target, outputs, {
     units: listHealthGateUnits(ctx, machine),
     awaitsApi: !needsPromotion,
+    publicNames: listPublicNames(ctx.cluster),
     restartsApiWithEtcd: hangsWithoutEtcd(ctx, machine),
   })
   if (failure) throw new ProblemError(failure)
@@ -474,32 +478,30 @@ export const restartEtcdPod = async (ctx: StepContext, machine: string): Promise
 /** A slow host needs minutes for the first start of etcd and the API server. */
 const firstStartTimeoutMs = 600_000
 
-/**
- * Most API servers are ready by this time. After it, the operator is pointed to the log, because a
- * wrong flag would otherwise go unnoticed until the timeout.
- */
-const usualStartMs = 90_000
-
 /** Waits until any one API server is ready. The final checks cover all of them. */
 export const waitForApi: StepWork = {
   observe: async (ctx) =>
     (await ctx.api(1500)) ? { state: 'done' } : { state: 'todo', reason: 'no API server responds' },
   run: async (ctx) => {
-    if (await ctx.api(usualStartMs)) return
+    const machines = controlPlanes(ctx.cluster).map(({ name }) => name)
+    const waitsFor =
+      machines.length > 0 ? `the API server of ${machines.join(' or ')}` : 'an API server'
 
-    const machine = controlPlanes(ctx.cluster)[0]?.name
-    const logHint = machine
-      ? `; its log: quorate ssh ${machine} -- "tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log"`
-      : ''
-
-    ctx.emit({
-      type: 'note',
-      level: 'warning',
-      text: `no API server is ready after ${usualStartMs / 1000} s. A slow host may need several minutes${logHint}`,
-    })
-
-    if (!(await ctx.api(firstStartTimeoutMs - usualStartMs))) {
+    const throwTimeout = (): never => {
       throw problemError('api-server-timed-out', { seconds: firstStartTimeoutMs / 1000 })
     }
+
+    const wait = (signal: AbortSignal): Promise<unknown> =>
+      until(
+        { waitsFor, everyMs: 100, withinMs: firstStartTimeoutMs, signal },
+        () => ctx.api(3000),
+        throwTimeout,
+      )
+
+    await unlessComponentsFail(
+      ctx,
+      [{ machines, checkId: 'control-plane/ready' }, needEtcdQuorum(ctx)],
+      wait,
+    )
   },
 }

@@ -35,6 +35,9 @@ import { etcdGateUnit } from '../render/etcd-health-gate.js'
 import { kubeadmPatchesDir } from '../render/kubeadm.js'
 import type { StepContext } from './context.js'
 import { etcdManifestPath } from './control-plane.js'
+import { findComponentCauses } from './diagnosis/causes.js'
+import { collectEvidence } from './diagnosis/evidence.js'
+import { unlessComponentsFail } from './diagnosis/watch.js'
 import { stampPath } from './stamp.js'
 import { unfinishedRestartStamp } from './static-pods/files.js'
 import type { StepStatus, StepWork } from './step.js'
@@ -168,13 +171,20 @@ const observeMembership = async (
   return { state: 'todo', reason }
 }
 
+const hasDamagedData = async (ctx: StepContext, machine: string): Promise<boolean> =>
+  findComponentCauses(await collectEvidence(ctx, machine)).some(
+    ({ component, failure, repair }) =>
+      component.name === 'etcd' && failure === 'keeps exiting' && repair.kind === 'replace-data',
+  )
+
 const joinRunningCluster = async (
   ctx: StepContext,
   spec: MachineSpec,
   target: Machine,
 ): Promise<void> => {
   const dataLost = ctx.dataLost?.has(spec.name) === true
-  await joinMember(ctx, spec, { dataLost })
+  const isDamaged = dataLost && (await hasDamagedData(ctx, spec.name))
+  await joinMember(ctx, spec, { dataLost, isDamaged })
 
   // The API server next to a replaced member takes minutes to reconnect. Invalidate the control
   // plane stamp, so that control-plane/start restarts it.
@@ -286,7 +296,10 @@ export const promoteEtcd: StepWork = {
     return { state: 'done' }
   },
   run: async (ctx, machine) => {
-    await promoteLearner(ctx, getMemberSpec(ctx, machine))
+    const needs = [{ machines: [machine], checkId: 'etcd/members' }]
+    await unlessComponentsFail(ctx, needs, (signal) =>
+      promoteLearner({ ...ctx, signal }, getMemberSpec(ctx, machine)),
+    )
   },
 }
 

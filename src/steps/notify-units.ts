@@ -7,9 +7,9 @@ import { guestScript } from '../machine/guest-script.js'
 import type { CommandResult, Machine } from '../machine/machine.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
+import { parseLogLine } from '../observe/components/log-line.js'
 import { apiSocket } from '../render/api-socket.js'
 import type { StepContext } from './context.js'
-import { hideSecrets } from './edits/hide-secrets.js'
 import {
   buildRollbackFile,
   type PreviousFile,
@@ -43,17 +43,21 @@ const queryUnit = (
   previousWorkerProcesses = '',
 ): Promise<CommandResult> =>
   target.sh(
-    guestScript('edits/unit-health.sh', { unit, verb: command, before: previousWorkerProcesses }),
+    guestScript(
+      'edits/unit-health.sh',
+      { unit, verb: command, before: previousWorkerProcesses },
+      'observe/fatal-lines.sh',
+    ),
     {
       timeoutMs: 180_000,
       allowFailure: command !== 'await',
     },
   )
 
-/** The last lines of the log of a unit, without secrets. */
+/** The last fatal log line of a unit, without secrets. */
 export const readUnitLog = async (target: Machine, unit: string): Promise<string> => {
   const { stdout } = await queryUnit(target, unit, 'log')
-  return hideSecrets(stdout.trim()).join('\n')
+  return parseLogLine(stdout.trim(), new Set([target.name])).text
 }
 
 /**

@@ -3,6 +3,7 @@ import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
 import { problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
+import { unlessComponentsFail } from './diagnosis/watch.js'
 
 const timeoutMs = 90_000
 const everyMs = 500
@@ -41,11 +42,16 @@ export const waitForNode = async (ctx: StepContext, machine: string): Promise<vo
     return true
   }
 
-  await until({ everyMs, withinMs: timeoutMs, signal: ctx.signal }, isUpdatedAndReady, () => {
+  const throwTimeout = (): never => {
     throw problemError(
       'node-not-back',
       { node: machine, version: desiredVersion, reason, seconds: timeoutMs / 1000 },
       { machine },
     )
-  })
+  }
+
+  const waitsFor = (): string => `Node ${machine} (${reason})`
+  await unlessComponentsFail(ctx, [{ machines: [machine], checkId: 'nodes/ready' }], (signal) =>
+    until({ waitsFor, everyMs, withinMs: timeoutMs, signal }, isUpdatedAndReady, throwTimeout),
+  )
 }

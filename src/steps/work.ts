@@ -11,6 +11,7 @@ import { retireBalancer, startBalancer } from './balancer.js'
 import { applyNetworkPlugin, declareObjects } from './cluster-objects.js'
 import type { StepContext } from './context.js'
 import { startControlPlane, waitForApi } from './control-plane.js'
+import { explainStepError } from './diagnosis/explain.js'
 import { drainForUpgrade, uncordonAfterUpgrade } from './drain.js'
 import { initialiseEtcd, promoteEtcd, removePreviousMember, retireEtcd, startEtcd } from './etcd.js'
 import { withEtcdDisk } from './etcd-disk.js'
@@ -26,6 +27,9 @@ import { configureMachine, reachMachine } from './machines.js'
 import { declareNodes, withDeclaredNode } from './nodes.js'
 import { renewExpiredCertificates } from './renew-expired.js'
 import { installBundle, uploadBundle } from './repair-bundle.js'
+import { withNodeDataReset } from './reset-node-data.js'
+import { withRestartOfFailed } from './restart-failed.js'
+import { whileChanging } from './running-steps.js'
 import type { Step, StepWork } from './step.js'
 import { checkUserEtcd } from './user-etcd.js'
 import { introduceBalancers, releaseVirtualIp, settleVirtualIp } from './virtual-ip.js'
@@ -35,7 +39,9 @@ import { startWorker } from './worker.js'
 export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
   'machines/renew': renewExpiredCertificates,
-  'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlagCheck(uploadBundle))),
+  'machines/upload': withKeptKubelet(
+    withEtcdDisk(withKubeletFlagCheck(withNodeDataReset(uploadBundle))),
+  ),
   'machines/install': withAdmissionGuard(withPodTermination(installBundle), {
     when: replacesKubelet,
   }),
@@ -44,24 +50,26 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   }),
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,
-  'balancer/start': startBalancer,
+  'balancer/start': withRestartOfFailed(startBalancer, { isBalancerStep: true }),
   'balancer/settle': settleVirtualIp,
   'balancer/retire': retireBalancer,
   'balancer/external': waitForExternalBalancer,
   'etcd/usable': checkUserEtcd,
   'etcd/initialise': initialiseEtcd,
-  'etcd/start': startEtcd,
+  'etcd/start': withRestartOfFailed(startEtcd),
   'etcd/promote': promoteEtcd,
   'etcd/retire': retireEtcd,
   'etcd/remove': removePreviousMember,
-  'control-plane/start': withDeclaredNode(withAdmissionGuard(startControlPlane)),
+  'control-plane/start': withDeclaredNode(
+    withAdmissionGuard(withRestartOfFailed(startControlPlane)),
+  ),
   'control-plane/answer': waitForApi,
   'hosted/host': findHost,
   'hosted/images': sendHostedImages,
   'hosted/version': changeHostedVersion,
   'hosted/routes': installGuestRoutes,
   'hosted/declare': declareHosted,
-  'worker/start': withDeclaredNode(withAdmissionGuard(startWorker)),
+  'worker/start': withDeclaredNode(withAdmissionGuard(withRestartOfFailed(startWorker))),
   'nodes/drain': drainForUpgrade,
   'nodes/uncordon': uncordonAfterUpgrade,
   'cluster/nodes': declareNodes,
@@ -89,6 +97,11 @@ export const bindSteps = (
     if (!work) throw new Error(`phase ${slot.phase} has no work`)
 
     const machine = slot.machine ?? ''
+    const run = (): Promise<void> =>
+      work.run(ctx, machine).catch(async (error: unknown) => {
+        throw await explainStepError(ctx, machine, error)
+      })
+
     return {
       id: slot.id,
       stage: slot.stage,
@@ -99,6 +112,6 @@ export const bindSteps = (
       risk: slot.risk,
       awaits: slot.awaits,
       observe: () => work.observe(ctx, machine),
-      run: () => work.run(ctx, machine),
+      run: slot.awaits ? run : () => whileChanging(ctx, run),
     }
   })

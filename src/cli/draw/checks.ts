@@ -4,6 +4,7 @@
 import { groupByRootCause } from '../../check/causes.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import { getProblemTexts } from '../../model/codes.js'
+import { renderDiagnosis } from '../problems.js'
 import type { Style } from './topology.js'
 
 /** The first segment of a check id: `etcd` for `etcd/one-leader`. */
@@ -93,6 +94,7 @@ export const renderFailedChecks = (
     const sign = verdict === 'False' ? palette.red(glyphs.bad) : palette.yellow(glyphs.unknown)
     return [
       `${sign} ${describeFailedCheck(result)}${problem ? palette.dim(`  ${problem.code}`) : ''}`,
+      ...(problem ? renderDiagnosis(problem, palette).map((line) => `    ${line}`) : []),
       ...(problem ? [`    ${palette.dim('next:')} ${getProblemTexts(problem).remedy}`] : []),
       ...(consequences.length > 0
         ? [`    ${palette.dim(describeConsequences(consequences))}`]

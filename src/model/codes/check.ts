@@ -131,7 +131,7 @@ To see which objects use the space:
   ),
   'Q5109 etcd-disk-nearly-full': defineCheckProblem(
     'Disk of an etcd member nearly full',
-    'quorate ssh {machine} -- du -xsh /var/lib/etcd/*',
+    'free space on the disk of /var/lib/etcd on {machine}, or enlarge it',
     `A member whose disk is full stops. If this happens to a majority, the cluster accepts no
 changes. quorate etcd defrag also needs room for a second copy of the database.
 
@@ -500,7 +500,7 @@ To see why SSH fails:
   ),
   'Q5952 clocks-differ': defineCheckProblem(
     'Clocks differ',
-    'quorate ssh {machine} -- date',
+    'set the clock of {machine}, and run a time service there',
     `Leases, certificates and logs use the clock of each machine. With a wrong clock, valid leases
 look expired, and certificates are not yet or no longer valid. Run a time service (chrony or
 systemd-timesyncd) on every machine.
@@ -509,12 +509,25 @@ quorate measures over SSH, with an error of about half a round trip.`,
   ),
   'Q5953 disk-nearly-full': defineCheckProblem(
     'Disk nearly full',
-    'quorate ssh {machine} -- df -h /var/lib',
+    'free space on the disk of /var/lib on {machine}',
     `etcd stops when its disk is full, and the kubelet evicts pods before that. Unless you mounted
 other disks, images, logs and etcd share this file system.
 
 To investigate:
   quorate ssh NAME -- du -xsh /var/lib/containerd /var/lib/etcd /var/lib/kubelet /var/log`,
+  ),
+  'Q5957 component-failing': defineCheckProblem(
+    'Component is down',
+    'find the cause: quorate check',
+    `containerd, the kubelet, etcd, a control plane component or a part of the load balancer is
+stopped or keeps exiting, or a disk that they use is full or read-only. A command that waits for
+such a component ends as soon as it fails again in the same way.
+
+The lines below the message have the cause, the component's own last fatal log line, and the repair.
+That line is filtered as in quorate report. To read the whole log:
+  quorate ssh NAME -- journalctl -u COMPONENT -n 50
+  quorate ssh NAME -- 'tail -n 30 /var/log/pods/kube-system_COMPONENT-*/*/*.log'`,
+    '{evidence}',
   ),
   'Q5961 backup-overdue': defineCheckProblem(
     'Backups fail or are overdue',

@@ -7,16 +7,16 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { groupByRootCause } from '../../check/causes.js'
 import { listRequiredChecks } from '../../check/registry.js'
 import { checkUntilStable } from '../../check/run-checks.js'
-import { waitForChecks } from '../../check/wait.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, withoutMachines } from '../../model/cluster.js'
-import { ProblemError, problemError } from '../../model/problem.js'
+import { ProblemError, problem, problemError } from '../../model/problem.js'
 import { isNoWorse, noToleratedFailures } from '../../model/tolerated-failures.js'
 import type { ObserveOptions } from '../../observe/cluster-facts.js'
 import { waitForApi } from '../../steps/control-plane.js'
 import type { StepWork } from '../../steps/step.js'
 import { getCurrentAccess, type Session } from '../access/session.js'
 import { createFinalChecks } from './dns-placement.js'
+import { waitForComponents, waitForHealth } from './wait-for-health.js'
 
 const finalChecksTimeoutMs = 240_000
 
@@ -91,7 +91,7 @@ const maxReportedCauses = 5
 const buildChecksError = (failures: CheckResult[], total: number, ms: number): AggregateError => {
   const causes = groupByRootCause(failures)
     .flatMap(({ result }) => result.problem ?? [])
-    .map((problem) => new ProblemError(problem))
+    .map((cause) => new ProblemError(cause))
   const summary = problemError('checks-failed', {
     failed: failures.length,
     total,
@@ -137,7 +137,8 @@ export const createChecksWork = (
     const { emit } = session.ctx
     const { accepts, ...observeOptions } = await getCheckOptions(session, session.cluster)
     const onChange = (result: CheckResult): void => emit({ type: 'check.changed', result })
-    const { ok, results, ms } = await waitForChecks(
+    const { ok, results, ms } = await waitForHealth(
+      session.ctx,
       { ...observeOptions, ...(only ? { only } : {}) },
       {
         deadlineMs: finalChecksTimeoutMs,
@@ -149,10 +150,17 @@ export const createChecksWork = (
     )
 
     onResults(results)
-    if (ok) return
+    if (!ok) {
+      const failures = results.filter((result) => !accepts(result))
+      throw buildChecksError(failures, results.length, ms)
+    }
 
-    const failures = results.filter((result) => !accepts(result))
-    throw buildChecksError(failures, results.length, ms)
+    // Maintenance selects its checks, and does not repair the components of other machines.
+    if (only) return
+    await waitForComponents(
+      session.ctx,
+      observeOptions.cluster.machines.map(({ name }) => name),
+    )
   },
 })
 
@@ -182,7 +190,8 @@ export const createGateWork = (
   observe: async () => ({ state: 'todo', reason: checks.join(', ') }),
   run: async () => {
     const { accepts, ...observeOptions } = await getCheckOptions(session, cluster)
-    const { ok, results, ms } = await waitForChecks(
+    const { ok, results, ms } = await waitForHealth(
+      session.ctx,
       { ...observeOptions, only: checks },
       { deadlineMs: gateTimeoutMs, longestMs: maxWaitMs, everyMs: pollIntervalMs, accepts },
     )
@@ -190,11 +199,13 @@ export const createGateWork = (
     const failure = results.find((result) => !accepts(result))
     if (ok || !failure) return
 
-    throw problemError(
+    const gateProblem = problem(
       'rollout-gate-not-met',
       { claim: failure.claim, evidence: failure.evidence, seconds: Math.round(ms / 1000) },
       failure.machine ? { machine: failure.machine } : {},
     )
+    const diagnosis = failure.problem?.diagnosis
+    throw new ProblemError(diagnosis ? { ...gateProblem, diagnosis } : gateProblem)
   },
 })
 

@@ -9,6 +9,7 @@ import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
 import { listSetAsideFiles } from '../../observe/set-aside.js'
+import { explainFailedChecks } from '../../steps/diagnosis/explain.js'
 import { withReadOnlySession } from '../access/find-target.js'
 import { logIn } from '../access/log-in.js'
 import { checkRestore } from '../backup/unfinished-restore.js'
@@ -71,7 +72,8 @@ export const status = (
 }> =>
   withReadOnlySession(file, options, async (session) => {
     await logIn(session, options.signal)
-    const { observed, results } = await observeAndCheck(await getObserveOptions(session))
+    const { observed, results: symptoms } = await observeAndCheck(await getObserveOptions(session))
+    const results = await explainFailedChecks(session.ctx, symptoms)
     const { cluster } = session
     const restoreChecks = await checkRestore(session.state)
 
@@ -101,7 +103,8 @@ export const check = (
   withReadOnlySession(file, options, async (session) => {
     await logIn(session, options.signal)
     const { cluster, state } = session
-    const results = await checkUntilStable(await getObserveOptions(session))
+    const symptoms = await checkUntilStable(await getObserveOptions(session))
+    const results = await explainFailedChecks(session.ctx, symptoms)
     if (cluster.observed) {
       return [...withObservedClusterHint(results), ...listNotApplicableChecks(cluster)]
     }

@@ -5,6 +5,7 @@ import { listChecks, listNotApplicableChecks } from '../../check/registry.js'
 import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
 import { getProblemTexts } from '../../model/codes.js'
+import { formatHint } from '../../model/hint-context.js'
 import { isCurrent, type WatchedCheck } from '../../model/snapshot.js'
 import { mergeObservations } from '../../observe/cluster-facts.js'
 import { hasInterfaceAddress } from '../../observe/machine-facts.js'
@@ -38,10 +39,11 @@ export const toWatchedCheck = (
 ): WatchedCheck => {
   if (!problem) return result
 
-  const hint =
-    cluster.observed && result.verdict === 'False'
-      ? observedClusterHint
-      : getProblemTexts(problem).remedy
+  // The repair of a component depends on its log, which the watcher does not read.
+  const usualHint = problem.data.component
+    ? formatHint('find the cause: quorate check')
+    : getProblemTexts(problem).remedy
+  const hint = cluster.observed && result.verdict === 'False' ? observedClusterHint : usualHint
   return { ...result, code: problem.code, severity: problem.severity, remedy: hint }
 }
 

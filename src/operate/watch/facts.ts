@@ -24,6 +24,7 @@ export const pollIntervalsMs: Readonly<Record<WatchedPart, number>> = {
   balancers: 30 * second,
   pods: minute,
   machines: 2 * minute,
+  components: 5 * minute,
   'endpoint-name': 2 * minute,
   'api-addresses': 2 * minute,
   extensions: 2 * minute,

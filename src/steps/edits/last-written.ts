@@ -1,14 +1,14 @@
 import { sha256 } from '../../base/sha256.js'
 import type { Machine } from '../../machine/machine.js'
-import type { FileSpec } from '../../model/managed-file.js'
+import { type FileSpec, recordsDirectory } from '../../model/managed-file.js'
 import { stampPath } from '../stamp.js'
 import type { ContentVersions } from './compare.js'
 
 /**
  * Returns the path of a file's record: a copy of the file as quorate last wrote it, kept on the
- * same machine to detect manual edits. guest/observe/machine-facts.sh uses this directory too.
+ * same machine to detect manual edits.
  */
-export const recordPath = (path: string): string => `/var/lib/quorate/written${path}`
+export const recordPath = (path: string): string => recordsDirectory + path
 
 /**
  * A journal with the file digests of the last write. It identifies quorate's own content if the

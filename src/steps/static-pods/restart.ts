@@ -3,15 +3,17 @@
 // back on failure, even if quorate has exited. That script documents its parameters.
 
 import { sha256 } from '../../base/sha256.js'
+import { whileWaiting } from '../../base/waiting.js'
+import type { PublicNames } from '../../log-filter/tokens.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
+import { parseLogLine } from '../../observe/components/log-line.js'
 import { drainSeconds } from '../../render/api-server-shutdown.js'
 import { etcdDataDir } from '../../render/etcd.js'
 import { encryptionAnnotation } from '../../render/part-files.js'
 import { kubeletConfigPath } from '../../render/worker-kubelet.js'
-import { hideSecrets } from '../edits/hide-secrets.js'
 import { recordPath, toRecordFile } from '../edits/last-written.js'
 import { findStaticPodByPath, type StaticPod } from './files.js'
 import type { KubeadmOutput } from './inspect.js'
@@ -118,26 +120,30 @@ const getRequestGraceSeconds = (outputs: readonly KubeadmOutput[]): number => {
   return closesPortAtOnce ? 3 : drainSeconds
 }
 
-const toPrintable = (text: string): string => hideSecrets(text.replace(/\p{Cc}/gu, ' ')).join(' ')
-
 /** Reads the restart script's `name value` lines. Undefined if no component has failed. */
-const parseRestartProblem = (output: string, machine: string): Problem | undefined => {
+const parseRestartProblem = (
+  output: string,
+  machine: string,
+  publicNames: PublicNames = new Set(),
+): Problem | undefined => {
   const readField = (name: string): string | undefined =>
     new RegExp(`^${name} (.*)$`, 'm').exec(output)?.[1]?.trim()
 
   const failedComponent = readField('program')
   if (failedComponent === undefined) return undefined
 
-  const summary = `${failedComponent} ${readField('reason')}`
-  const errorMessage = toPrintable(readField('complaint') ?? '')
-  const reason = errorMessage ? `${summary}: ${errorMessage}` : summary
+  const withLogLine = (summary: string, field: string): string => {
+    const { text } = parseLogLine(readField(field) ?? '', publicNames)
+    return text ? `${summary}: ${text}` : summary
+  }
+  const reason = withLogLine(`${failedComponent} ${readField('reason')}`, 'complaint')
 
   const rollbackResult = readField('taken-back')
   if (rollbackResult === undefined) {
     return problem('control-plane-not-started', { reason }, { machine })
   }
   if (rollbackResult !== 'healthy') {
-    const data = { reason, afterwards: toPrintable(rollbackResult) }
+    const data = { reason, afterwards: withLogLine(rollbackResult, 'afterwards') }
     return problem('control-plane-stays-down', data, { machine })
   }
 
@@ -156,10 +162,11 @@ const waitForRestart = async (machine: Machine, startsRestart: boolean): Promise
     unit: restartUnit,
     begins: startsRestart ? 'yes' : '',
   })
-  const { exit, stdout, stderr } = await machine.sh(script, {
-    timeoutMs: restartTimeoutMs,
-    allowFailure: true,
-  })
+  const waitsFor = `the static pods of ${machine.name} to restart, or to be rolled back`
+  const { exit, stdout, stderr } = await whileWaiting(
+    { waitsFor, withinMs: restartTimeoutMs },
+    () => machine.sh(script, { timeoutMs: restartTimeoutMs, allowFailure: true }),
+  )
   if (exit !== 0) {
     throw problemError(
       'restart-unfinished',
@@ -194,6 +201,8 @@ interface RestartOptions {
   /** If false, the API server only has to run, and need not become ready. */
   awaitsApi: boolean
   restartsApiWithEtcd: boolean
+  /** What a quoted log line may name. */
+  publicNames: PublicNames
 }
 
 /**
@@ -204,7 +213,7 @@ interface RestartOptions {
 export const restartStaticPods = async (
   machine: Machine,
   outputs: readonly KubeadmOutput[],
-  { units, awaitsApi, restartsApiWithEtcd }: RestartOptions,
+  { units, awaitsApi, restartsApiWithEtcd, publicNames }: RestartOptions,
 ): Promise<Problem | undefined> => {
   const changedOutputs = outputs.filter(({ action }) => action === 'write')
   const parameters = {
@@ -238,6 +247,7 @@ export const restartStaticPods = async (
     'steps/restart-static-pods.sh',
     parameters,
     'faults/functions.sh',
+    'observe/fatal-lines.sh',
     'steps/startup-timeout.sh',
   )
 
@@ -247,5 +257,5 @@ export const restartStaticPods = async (
     { path: `${restartDir}/run`, content: script, mode: 0o600 },
   ])
 
-  return parseRestartProblem(await waitForRestart(machine, true), machine.name)
+  return parseRestartProblem(await waitForRestart(machine, true), machine.name, publicNames)
 }

@@ -869,6 +869,32 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
   unknownWhen('nodes/pressure', 'no API server responds', (observed) => {
     observed.unseen = { nodes: 'connection refused' }
   }),
+  falseWhen(
+    'machines/components',
+    'Q5957',
+    'a service is stopped',
+    'cp-1',
+    /cp-1: kubelet is stopped/,
+    (_, live) =>
+      itemAt(live.components, 2).components.push({
+        name: 'kubelet',
+        unit: 'kubelet.service',
+        service: { activeState: 'inactive' },
+        exits: [],
+      }),
+  ),
+  falseWhen(
+    'machines/components',
+    'Q5957',
+    'a disk has no inodes',
+    'cp-1',
+    /disk of .var.log is full/,
+    (_, live) =>
+      itemAt(live.components, 2).disks.push({ directory: '/var/log', hasFreeInodes: false }),
+  ),
+  unknownWhen('machines/components', 'a machine is unreachable', (_, live) =>
+    live.components?.pop(),
+  ),
   ...(
     [
       ['machines/startup', 'Q5954', 'boot'],

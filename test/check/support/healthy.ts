@@ -328,6 +328,12 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
       detail: 'probe-0',
     },
   ]),
+  components: cluster.machines.map(({ name }) => ({
+    machine: name,
+    components: [],
+    disks: [],
+    paths: { unmounted: [], 'read-only': [] },
+  })),
   startup: cluster.machines.map((machine) => ({ machine: machine.name, boot: [], stale: [] })),
   blockedWrites: [],
   deadExtensions: [],

@@ -40,7 +40,12 @@ beforeEach(async () => {
     fleet: world.fleet,
     connections: openConnections({ cluster, fleet: world.fleet, ...tls }),
     credentials: { api: world.admin, etcd: world.admin },
-    ctx: { emit: (event: EventBody) => events.push(event), inService: async () => true },
+    ctx: {
+      cluster,
+      fleet: world.fleet,
+      emit: (event: EventBody) => events.push(event),
+      inService: async () => true,
+    },
   } as unknown as Session
 })
 

@@ -163,7 +163,7 @@ describe('a configuration that does not become healthy', () => {
       unit,
       reason: 'it ends again after each start',
       files: configPath,
-      log: 'unknown field; token=(hidden)',
+      log: 'unknown field; (hidden)',
     }
 
     await expect(host.run()).rejects.toMatchObject({ problem: { code: 'Q4334', data } })

@@ -1,0 +1,137 @@
+#!/bin/sh
+# Prints the state of the cluster's components on this machine, and what the machine has run out
+# of. Runs over SSH, and writes nothing, because a disk may be full. It reads logs and files only
+# if a component is down or has just started. Requires guest/faults/functions.sh and
+# guest/observe/fatal-lines.sh before it.
+#   units        systemd units, separated by spaces
+#   pods         static pods, separated by spaces
+#   directories  where the components write, separated by spaces
+#   suspects     units and pods whose log is read in any case
+#   records      the directory with the files as quorate last wrote them
+: "${units?}" "${pods?}" "${directories:?}" "${suspects?}" "${records:?}"
+
+PATH=$PATH:/usr/local/bin
+exec 2>/dev/null
+
+now=$(date +%s)
+read -r uptime _ < /proc/uptime
+echo "now $now"
+has_failure=$suspects kubelet_age=0 job=
+steady_age=10
+
+is_suspect() { case " $suspects " in *" $1 "*) ;; *) false ;; esac }
+
+# report_process PID: prints its state and its age in seconds. Sets `age`.
+# shellcheck disable=SC2154 # stat_of sets state and start
+report_process() {
+  age=0
+  [ "${1:-0}" != 0 ] && stat_of "$1" || return 0
+  age=$((${uptime%.*} - start / 100))
+  echo "process $1 $state $age"
+}
+
+# containerd keeps running if its plugin for Kubernetes fails to load. That plugin watches the CNI
+# directory, so the log is read only if the process watches nothing.
+report_plugin_error() {
+  [ -z "$(find "/proc/$1/fd" -lname '*inotify*' -print -quit)" ] || return 0
+  line=$(
+    timeout 5 journalctl --quiet --no-pager --boot --output=cat "_PID=$1" | head -n 400 |
+      grep -m 1 -E 'failed to load plugin.*containerd\.(cri|grpc\.v1\.cri)'
+  ) || return 0
+
+  has_failure=yes
+  echo "plugin-error $line"
+}
+
+report_unit() {
+  echo "component $unit"
+  echo "unit $loaded $active $restarts $job"
+  report_process "$pid"
+  [ "$unit" != kubelet.service ] || kubelet_age=$age
+  [ "$unit $active" != 'containerd.service active' ] || report_plugin_error "$pid"
+  if [ "$active" = active ] && { [ "$restarts" = 0 ] || [ "$age" -ge $steady_age ]; }; then
+    is_suspect "$unit" || return 0
+  fi
+
+  has_failure=yes
+  unit_lines "$unit"
+}
+
+report_pod() {
+  echo "component $1"
+  pid=
+  for match in $processes; do
+    # The kernel keeps 15 characters of a name.
+    case $1 in "${match#*:}"*) ;; *) continue ;; esac
+    candidate=${match#/proc/} candidate=${candidate%%/*}
+
+    # Only the UID of a static pod has no dashes.
+    pod_of "$candidate"
+    # shellcheck disable=SC2154 # pod_of sets pod
+    case $pod in '' | *-*) ;; *) pid=$candidate ;; esac
+  done
+  report_process "$pid"
+  [ -z "$pid" ] || is_suspect "$1" || return 0
+
+  pod_logs "$1" | pod_lines "$pid"
+  [ -z "$pid" ] || return 0
+  has_failure=yes
+
+  # The kubelet repeats such an error at least every 20 s.
+  start_error "$1" $((now - (kubelet_age < 25 ? kubelet_age : 25)))
+  for directory in /var/log/pods/kube-system_"$1"-*; do
+    ! find /sys/fs/cgroup -maxdepth 5 -path "*pod${directory##*_}*" \
+      \( -name memory.events -o -name memory.oom_control \) -exec cat {} + |
+      grep -q '^oom_kill [1-9]' || echo oom-killed
+  done
+}
+
+# systemctl prints the properties of a unit in any order, and an empty line between units.
+# shellcheck disable=SC2086 # a list
+[ -z "$units" ] || while IFS='=' read -r key value; do
+  case $key in
+    Id) unit=$value ;;
+    LoadState) loaded=$value ;;
+    ActiveState) active=$value ;;
+    NRestarts) restarts=$value ;;
+    Job) job=$value ;;
+    MainPID) pid=$value ;;
+    '') report_unit < /dev/null ;;
+  esac
+done <<END
+$(systemctl show --property=Id,LoadState,ActiveState,NRestarts,Job,MainPID -- $units)
+
+END
+
+[ -z "$pods" ] ||
+  processes=$(grep -xE 'etcd|kube-apiserver|kube-controller|kube-scheduler' /proc/[0-9]*/comm)
+for name in $pods; do report_pod "$name"; done
+
+# shellcheck disable=SC2086 # a list
+stat -f -c 'disk %n %S %a %b %d %c' $directories
+for directory in $directories; do
+  [ ! -d "$directory" ] || [ -w "$directory" ] || echo "read-only $directory"
+done
+
+if [ -n "$has_failure" ]; then
+  sed -n 's/^MemAvailable: *\([0-9]*\).*/memory \1/p' /proc/meminfo
+
+  for directory in $directories; do
+    ! grep -qE "^[^#]*[[:space:]]$directory/?[[:space:]]" /etc/fstab ||
+      mountpoint -q "$directory" || echo "unmounted $directory"
+  done
+
+  find "$records" -type f -size +0 -printf '/%P\n' | while IFS= read -r path; do
+    ! cmp -s "$path" "$records$path" || continue
+    if grep -qa '[[:graph:]]' "$path"; then echo "edited $path"; else echo "missing $path"; fi
+  done
+
+  for unit in $units; do
+    for path in /etc/systemd/system/"$unit".d/*.conf /etc/default/"${unit%.*}" \
+      /etc/sysconfig/"${unit%.*}" /etc/"${unit%.*}"/config.toml; do
+      [ -e "$records$path" ] || ! grep -q '^[^#].*[^="]"*$' "$path" || echo "unmanaged $path"
+    done
+  done
+fi
+
+echo end

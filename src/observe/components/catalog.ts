@@ -1,0 +1,92 @@
+// The components that run on a machine, and where each keeps its configuration and its data.
+
+import { type Cluster, hasEtcdPod, type MachineSpec } from '../../model/cluster.js'
+import { getProxyKind } from '../../model/proxy.js'
+import { getProxyBinding } from '../../render/endpoint.js'
+import { etcdConfigPath, etcdDataDir } from '../../render/etcd.js'
+import { getVipManager } from '../../virtual-ip/managers.js'
+
+export interface Component {
+  name: string
+  /** Absent for a static pod. */
+  unit?: string
+  /** The paths of its configuration files begin with one of these. */
+  configPaths: readonly string[]
+  dataDirectory?: string
+  /** The checks that it can make fail, or their areas, such as `etcd` for `etcd/members`. */
+  affects: readonly string[]
+}
+
+const defineService = (
+  name: string,
+  affects: readonly string[],
+  configPaths: readonly string[] = [],
+): Component => ({
+  name,
+  unit: `${name}.service`,
+  configPaths: [
+    ...configPaths,
+    `/etc/${name}/`,
+    `/etc/default/${name}`,
+    `/etc/sysconfig/${name}`,
+    `/etc/systemd/system/${name}.service`,
+  ],
+  affects,
+})
+
+const defineStaticPod = (name: string, affects: readonly string[]): Component => ({
+  name,
+  configPaths: [`/etc/kubernetes/manifests/${name}.yaml`],
+  affects,
+})
+
+const etcdAreas = ['etcd', 'control-plane']
+const nodeAreas = [...etcdAreas, 'nodes', 'dns', 'workload']
+const balancerAreas = ['balancer', 'virtual-ip', 'endpoint']
+
+const nodeComponents: readonly Component[] = [
+  { ...defineService('containerd', nodeAreas), dataDirectory: '/var/lib/containerd' },
+  {
+    ...defineService('kubelet', nodeAreas, ['/var/lib/kubelet/', '/etc/kubernetes/kubelet.conf']),
+    dataDirectory: '/var/lib/kubelet',
+  },
+]
+
+const controlPlaneComponents: readonly Component[] = [
+  defineStaticPod('kube-apiserver', ['control-plane']),
+  defineStaticPod('kube-controller-manager', ['leases/controller-manager']),
+  defineStaticPod('kube-scheduler', ['leases/scheduler']),
+]
+
+/** The components of a machine. Each comes after those that it needs. */
+export const listComponents = (cluster: Cluster, machine: MachineSpec): Component[] => {
+  const { roles } = machine
+  const components: Component[] = []
+
+  if (roles.includes('control-plane') || roles.includes('worker')) {
+    components.push(...nodeComponents)
+  }
+
+  if (roles.includes('etcd')) {
+    const etcd = hasEtcdPod(machine)
+      ? defineStaticPod('etcd', etcdAreas)
+      : defineService('etcd', etcdAreas, [etcdConfigPath])
+    components.push({ ...etcd, dataDirectory: etcdDataDir })
+  }
+
+  if (roles.includes('control-plane')) components.push(...controlPlaneComponents)
+
+  if (getProxyBinding(cluster, machine)) {
+    const managerUnits = getVipManager(cluster)?.units ?? []
+    const names = [getProxyKind(cluster), ...managerUnits.map(toComponentName)]
+    components.push(...names.map((name) => defineService(name, balancerAreas)))
+  }
+
+  return components
+}
+
+export const toComponentName = (unit: string): string => unit.replace(/\.service$/, '')
+
+/** Whether the component can make this check fail. Those of the machines cover all components. */
+export const affectsCheck = ({ affects }: Component, checkId: string): boolean =>
+  [...affects, 'machines'].some((area) => `${checkId}/`.startsWith(`${area}/`))

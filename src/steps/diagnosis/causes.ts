@@ -1,0 +1,225 @@
+// Finds the cause of a component's failure in the facts of its machine, and the repair for it. The
+// same rules apply to all components.
+
+import type { ComponentFacts, MachineComponents } from '../../observe/components/facts.js'
+import {
+  type ComponentFailure,
+  findComponentFailure,
+  findShortage,
+} from '../../observe/components/failures.js'
+import type { LogLine } from '../../observe/components/log-line.js'
+
+export type Repair =
+  /** `apply` starts components, and restores missing files, credentials, binaries and images. */
+  | { kind: 'apply' }
+  /** `apply` keeps these files, so they have to be moved away first. */
+  | { kind: 'replace-files'; paths: readonly string[] }
+  | { kind: 'replace-data' }
+  /** No command of quorate helps before the user has done this. */
+  | { kind: 'manual'; action: string }
+
+export interface ComponentCause {
+  machine: string
+  component: ComponentFacts
+  failure: ComponentFailure | 'is not ready'
+  line: LogLine | undefined
+  /** What is wrong on the machine, if that is known. */
+  finding?: string
+  repair: Repair
+}
+
+type Conclusion = Pick<ComponentCause, 'finding' | 'repair'>
+type Symptom = Omit<ComponentCause, keyof Conclusion>
+
+/** The facts of a machine, with the credentials that differ from those that quorate has issued. */
+export interface MachineEvidence extends MachineComponents {
+  changedCredentials: readonly string[]
+}
+
+type CauseFinder = (symptom: Symptom, evidence: MachineEvidence) => Conclusion | undefined
+
+const apply: Repair = { kind: 'apply' }
+const manually = (action: string): Repair => ({ kind: 'manual', action })
+
+/** Selects the files that the log line names, or else those that the component reads. */
+const selectFiles = (paths: readonly string[], { component, line }: Symptom): string[] => {
+  const namedPaths = paths.filter((path) => line?.paths.includes(path))
+  if (namedPaths.length > 0) return namedPaths
+
+  return paths.filter((path) => component.configPaths.some((start) => path.startsWith(start)))
+}
+
+const findExhaustedResource: CauseFinder = ({ component }, evidence) => {
+  const shortage = findShortage(evidence, component)
+  return shortage && { finding: shortage.description, repair: manually(shortage.action) }
+}
+
+const findMissingFile: CauseFinder = (symptom, { paths }) => {
+  const [path] = selectFiles(paths.missing, symptom)
+  return path ? { finding: `${path} is missing or empty`, repair: apply } : undefined
+}
+
+const findStop: CauseFinder = ({ failure }) =>
+  ['is stopped', 'is masked', 'is frozen'].includes(failure) ? { repair: apply } : undefined
+
+const findHostObstacle: CauseFinder = ({ machine, component, line }) => {
+  if (line?.topic === 'space') return { finding: 'the disk has space again', repair: apply }
+  if (line?.topic === 'port') {
+    return {
+      repair: manually(`stop the process that uses the port of ${component.name} on ${machine}`),
+    }
+  }
+  if (!component.wasOomKilled || component.exits[0]?.isFatal) return undefined
+
+  const action = `give ${component.name} on ${machine} more memory`
+  return { finding: 'it ran out of memory', repair: manually(action) }
+}
+
+const findBadCredential: CauseFinder = ({ line }, { changedCredentials }) => {
+  const namedPath = changedCredentials.find((path) => line?.paths.includes(path))
+  const path = namedPath ?? (line?.topic === 'credentials' ? changedCredentials[0] : undefined)
+  return path ? { finding: `${path} is missing, damaged or outdated`, repair: apply } : undefined
+}
+
+const concludeBadData = ({
+  component: { dataDirectory },
+  failure,
+}: Symptom): Conclusion | undefined => {
+  if (!dataDirectory || failure === 'is not ready' || failure === 'cannot start') return undefined
+
+  const finding = `its data in ${dataDirectory} is damaged, outdated or missing`
+  return { finding, repair: { kind: 'replace-data' } }
+}
+
+const findBadData: CauseFinder = (symptom) =>
+  symptom.line?.topic === 'data' ? concludeBadData(symptom) : undefined
+
+/** Damage can make etcd panic anywhere, and a member loses nothing by copying its data again. */
+const findEtcdPanic: CauseFinder = (symptom) => {
+  const { component, failure, line } = symptom
+  const keepsPanicking = failure === 'keeps exiting' && line?.topic === 'panic'
+  return keepsPanicking && component.name === 'etcd' ? concludeBadData(symptom) : undefined
+}
+
+const bundledServices = ['containerd', 'kubelet', 'etcd']
+
+const findBadBinary: CauseFinder = ({ component: { name, exits }, line }) => {
+  const cannotExecute = /EXEC|SEGV|BUS/.test(exits[0]?.status ?? '')
+  if (!cannotExecute || !bundledServices.includes(name)) return undefined
+
+  const path = `/usr/local/bin/${name}`
+  if (line && !line.paths.includes(path)) return undefined
+  if (/no such file/i.test(line?.text ?? ''))
+    return { finding: `${path} is missing`, repair: apply }
+
+  return { finding: `${path} is damaged`, repair: { kind: 'replace-files', paths: [path] } }
+}
+
+const findEdit: CauseFinder = (symptom, evidence) => {
+  const paths = selectFiles(evidence.paths.edited, symptom)
+  if (paths.length === 0) return undefined
+
+  const { failure, line } = symptom
+  const finding = `somebody has edited ${paths.join(' and ')}`
+  const mayBeUnrelated =
+    failure === 'is not ready' || line?.topic === 'dependency' || line?.topic === 'host'
+  if (!mayBeUnrelated) return { finding, repair: { kind: 'replace-files', paths } }
+
+  return { finding, repair: manually('if the edit is the cause, undo it (quorate plan shows it)') }
+}
+
+const findAnyRestorableFile: CauseFinder = ({ line }, { paths, changedCredentials }) => {
+  if (line?.topic === 'image') return { finding: 'its image is missing', repair: apply }
+
+  const [path] = [...paths.missing, ...changedCredentials]
+  return path ? { finding: `${path} is missing, damaged or outdated`, repair: apply } : undefined
+}
+
+/** After a single exit, or if it only missed another component, another start may succeed. */
+const findTransientFailure: CauseFinder = ({ failure, line }) => {
+  if (failure === 'is not ready') return undefined
+  return failure === 'has exited' || line?.topic === 'dependency' ? { repair: apply } : undefined
+}
+
+const findUserFile: CauseFinder = (symptom, { paths }) => {
+  const files = selectFiles(paths.unmanaged, symptom).join(' or ')
+  if (files === '' || symptom.failure === 'is not ready') return undefined
+
+  return { repair: manually(`correct that on ${symptom.machine}, probably in your own ${files}`) }
+}
+
+/** From the most certain to the least certain. */
+const causeFinders: readonly CauseFinder[] = [
+  findExhaustedResource,
+  findMissingFile,
+  findStop,
+  findHostObstacle,
+  findBadCredential,
+  findBadData,
+  findBadBinary,
+  findEdit,
+  findEtcdPanic,
+  findAnyRestorableFile,
+  findTransientFailure,
+  findUserFile,
+]
+
+/** A process that is younger than this may still fail for the reason of its last exit. */
+const startupSeconds = 60
+
+const selectLine = (
+  { exits: [exit], process, lastError, startupError }: ComponentFacts,
+  failure: Symptom['failure'],
+): LogLine | undefined => {
+  if (failure === 'has exited' || failure === 'keeps exiting') return exit?.line
+  if (failure === 'cannot start') return lastError
+  if (failure === 'does not work') return startupError
+  if (failure !== 'is not ready') return undefined
+
+  const hasJustCrashed = exit?.isFatal && (process?.ageSeconds ?? 0) < startupSeconds
+  return hasJustCrashed ? exit.line : lastError
+}
+
+const conclude = (symptom: Symptom, evidence: MachineEvidence): Conclusion => {
+  for (const findCause of causeFinders) {
+    const conclusion = findCause(symptom, evidence)
+    if (conclusion) return conclusion
+  }
+
+  const { component, machine } = symptom
+  return {
+    repair: manually(
+      `correct what ${component.name} reports, on ${machine} or in the cluster file`,
+    ),
+  }
+}
+
+/**
+ * Explains each component that is down, beginning with those that others need. Components that run
+ * follow, if `unready` names them.
+ */
+export const findComponentCauses = (
+  evidence: MachineEvidence,
+  unready: readonly string[] = [],
+): ComponentCause[] => {
+  const down: ComponentCause[] = []
+  const running: ComponentCause[] = []
+
+  for (const component of evidence.components) {
+    const failure = findComponentFailure(component) ?? 'is not ready'
+    if (failure === 'is not ready' && !unready.includes(component.name)) continue
+
+    const line = selectLine(component, failure)
+    const symptom: Symptom = { machine: evidence.machine, component, failure, line }
+    const cause = { ...symptom, ...conclude(symptom, evidence) }
+
+    if (failure !== 'is not ready') down.push(cause)
+    else if (line || cause.finding) running.push(cause)
+  }
+
+  return [...down, ...running]
+}
+
+/** Such as "etcd keeps exiting, and the disk of /var/lib/etcd is full (0 MiB free)". */
+export const summariseCause = ({ component, failure, finding }: ComponentCause): string =>
+  `${component.name} ${failure}${finding ? `, and ${finding}` : ''}`

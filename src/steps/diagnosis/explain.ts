@@ -1,0 +1,128 @@
+// Adds the cause, and advice that repairs it, to failed checks and to the errors of steps.
+
+import { groupByRootCause } from '../../check/causes.js'
+import type { CheckResult } from '../../model/check.js'
+import { hasLogin } from '../../model/condition.js'
+import { type Diagnosis, type Problem, ProblemError } from '../../model/problem.js'
+import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
+import { affectsCheck } from '../../observe/components/catalog.js'
+import { findShortage, isLastingFailure } from '../../observe/components/failures.js'
+import type { StepContext } from '../context.js'
+import { buildDiagnosis } from './advice.js'
+import { type ComponentCause, findComponentCauses } from './causes.js'
+import { collectEvidence } from './evidence.js'
+
+/** Enough for all members of the largest etcd. */
+const maxMachines = 7
+
+/** Checks also name things that are not machines, such as the members of an external etcd. */
+export const selectMachines = ({ cluster }: StepContext, names: readonly string[]): string[] =>
+  cluster.machines
+    .map(({ name }) => name)
+    .filter((name) => names.includes(name) && hasLogin(cluster, name))
+    .slice(0, maxMachines)
+
+const isProblem = ({ code }: Problem, names: readonly ProblemName[]): boolean =>
+  names.some((name) => problemCodes[name] === code)
+
+const diagnose = async (
+  ctx: StepContext,
+  machines: readonly string[],
+  unready: readonly string[],
+  isRelevant: (cause: ComponentCause) => boolean,
+): Promise<Diagnosis | undefined> => {
+  const evidence = await Promise.all(
+    selectMachines(ctx, machines).map((machine) => collectEvidence(ctx, machine, unready)),
+  )
+
+  const causes = evidence.flatMap(
+    (facts) => findComponentCauses(facts, unready).find(isRelevant) ?? [],
+  )
+  if (causes.length > 0) return buildDiagnosis(ctx, causes)
+
+  for (const facts of evidence) {
+    const shortage = findShortage(facts)
+    if (!shortage) continue
+
+    return {
+      causes: [{ machine: facts.machine, text: shortage.description }],
+      hint: shortage.action,
+    }
+  }
+
+  return undefined
+}
+
+/** In a cluster that quorate did not build, a component can run in a way that it does not know. */
+const isRecognised = ({ component: { service, process, exits } }: ComponentCause): boolean =>
+  service ? service.loadState !== 'not-found' : process !== undefined || exits.length > 0
+
+const explainCheck = async (
+  ctx: StepContext,
+  result: CheckResult,
+  unreachable: readonly string[],
+): Promise<CheckResult> => {
+  const { id, verdict, problem, machines = [] } = result
+  if (verdict !== 'False' || !problem) return result
+
+  const isRelevant = (cause: ComponentCause): boolean =>
+    affectsCheck(cause.component, id) && (!ctx.cluster.observed || isRecognised(cause))
+
+  const reachable = machines.filter((name) => !unreachable.includes(name))
+  const isComplete = reachable.length === machines.length
+  const unready = isComplete && problem.data.component ? [String(problem.data.component)] : []
+
+  const diagnosis = await diagnose(ctx, reachable, unready, isRelevant)
+  return diagnosis ? { ...result, problem: { ...problem, diagnosis } } : result
+}
+
+/**
+ * Diagnoses the failures that no other one explains. A check names a component that is not ready
+ * in the `component` of its problem's data. Costs nothing while all checks pass.
+ */
+export const explainFailedChecks = (
+  ctx: StepContext,
+  results: readonly CheckResult[],
+): Promise<CheckResult[]> => {
+  const rootCauses = groupByRootCause(results).map(({ result }) => result)
+  const unreachable = results.find(({ id }) => id === 'machines/reachable')?.machines ?? []
+
+  return Promise.all(
+    results.map((result) =>
+      rootCauses.includes(result) ? explainCheck(ctx, result, unreachable) : result,
+    ),
+  )
+}
+
+/** These say what went wrong on a machine, but not why. */
+const symptoms: readonly ProblemName[] = [
+  'balancer-start-failed',
+  'command-failed',
+  'command-timed-out',
+  'control-plane-not-started',
+  'control-plane-stays-down',
+  'etcd-membership-unchanged',
+  'kubeadm-failed',
+  'node-not-back',
+  'restart-unfinished',
+  'take-back-failed',
+]
+
+/** Returns the error of a step on `machine`, with its cause if a component or a shortage is one. */
+export const explainStepError = async (
+  ctx: StepContext,
+  machine: string,
+  error: unknown,
+): Promise<unknown> => {
+  if (ctx.signal?.aborted || !(error instanceof ProblemError)) return error
+  if (!isProblem(error.problem, symptoms)) return error
+
+  // In the middle of a change, a component can be stopped because its turn has not come yet.
+  const isRelevant = ({ component, failure }: ComponentCause): boolean =>
+    failure !== 'is stopped' && isLastingFailure(component)
+
+  const diagnosis = await diagnose(ctx, [error.problem.machine ?? machine], [], isRelevant)
+  return diagnosis
+    ? new ProblemError({ ...error.problem, diagnosis }, { cause: error.cause })
+    : error
+}

@@ -1,0 +1,126 @@
+// Ends a wait early if a component that it needs will not recover by itself.
+
+import { type Clock, realClock } from '../../base/clock.js'
+import { unlessHopeless } from '../../base/unless-hopeless.js'
+import { etcdMachines, quorumSize } from '../../model/cluster.js'
+import { ProblemError } from '../../model/problem.js'
+import { affectsCheck } from '../../observe/components/catalog.js'
+import type { ComponentFacts, MachineComponents } from '../../observe/components/facts.js'
+import {
+  findComponentFailure,
+  fingerprintExit,
+  isLastingFailure,
+} from '../../observe/components/failures.js'
+import type { StepContext } from '../context.js'
+import { buildComponentProblem } from './advice.js'
+import { type ComponentCause, findComponentCauses } from './causes.js'
+import { collectEvidence, readComponents } from './evidence.js'
+import { selectMachines } from './explain.js'
+
+/** The kubelet's first pause between two starts is 10 s, so this covers another attempt. */
+const confirmationMs = 11_000
+
+/** An exit counts as recent if it was at most this long before the wait began. */
+const recentExitMs = 20_000
+
+/** Takes a component's facts at each poll, and returns whether it has finally failed. */
+export type FailureTracker = (facts: MachineComponents, component: ComponentFacts) => boolean
+
+/** Creates the tracker for one wait. A failure is final if it has stayed the same for a while. */
+export const trackFinalFailures = (clock: Clock = realClock): FailureTracker => {
+  const startedMs = clock.nowMs()
+  const firstSeenMs = new Map<string, number>()
+
+  return ({ machine, components }, component) => {
+    if (!isLastingFailure(component)) return false
+
+    const failure = findComponentFailure(component)
+    const exit = failure === 'keeps exiting' ? component.exits[0] : undefined
+    if (exit?.line?.topic === 'dependency') return false
+
+    // The kubelet pauses for up to five minutes, in which the cause may have been removed. A
+    // restarted kubelet tries again at once.
+    const nowMs = clock.nowMs()
+    const kubelet = components.find(({ name }) => name === 'kubelet')?.process
+    const maxAgeMs = Math.min(nowMs - startedMs + recentExitMs, (kubelet?.ageSeconds ?? 0) * 1000)
+    if (exit && !component.unit && exit.ageSeconds * 1000 > maxAgeMs) return false
+
+    const key = `${machine} ${component.name} ${failure} ${exit && fingerprintExit(exit)}`
+    const sinceMs = firstSeenMs.get(key) ?? nowMs
+    firstSeenMs.set(key, sinceMs)
+    return nowMs - sinceMs >= confirmationMs
+  }
+}
+
+/** Returns a function that polls machines, and lists their final failures. */
+export const watchComponents = (
+  ctx: StepContext,
+): ((machines: readonly string[]) => Promise<ComponentCause[]>) => {
+  const isFinal = trackFinalFailures()
+
+  const poll = async (machine: string): Promise<ComponentCause[]> => {
+    const facts = await readComponents(ctx, machine)
+    const failed = facts.components.filter((component) => isFinal(facts, component))
+    if (failed.length === 0) return []
+
+    const evidence = await collectEvidence(ctx, machine)
+    return findComponentCauses(evidence).filter(({ component }) => isFinal(evidence, component))
+  }
+
+  return async (machines) => (await Promise.all(machines.map(poll))).flat()
+}
+
+/** A wait needs the components behind a check to work on `count` of `machines`; by default on one. */
+export interface ComponentNeed {
+  machines: readonly string[]
+  checkId: string
+  count?: number
+}
+
+export const needEtcdQuorum = ({ cluster }: StepContext): ComponentNeed => {
+  const machines = etcdMachines(cluster).map(({ name }) => name)
+  return { machines, checkId: 'etcd/members', count: quorumSize(machines.length) }
+}
+
+/** The failures with which the need cannot be met. Empty if it still can. */
+export const selectBlockingFailures = (
+  { machines, checkId, count = 1 }: ComponentNeed,
+  failures: readonly ComponentCause[],
+): ComponentCause[] => {
+  const causes = failures.filter(
+    ({ machine, component }) => machines.includes(machine) && affectsCheck(component, checkId),
+  )
+  const failedMachines = new Set(causes.map(({ machine }) => machine))
+
+  return machines.length - failedMachines.size < count ? causes : []
+}
+
+/** Returns a function that polls the machines, and finds the error that ends a wait with these needs. */
+export const createComponentErrorFinder = (
+  ctx: StepContext,
+): ((needs: readonly ComponentNeed[]) => Promise<ProblemError | undefined>) => {
+  const poll = watchComponents(ctx)
+
+  return async (needs) => {
+    const failures = await poll(
+      selectMachines(
+        ctx,
+        needs.flatMap(({ machines }) => machines),
+      ),
+    )
+    const causes = new Set(needs.flatMap((need) => selectBlockingFailures(need, failures)))
+    if (causes.size === 0) return undefined
+
+    return new ProblemError(await buildComponentProblem(ctx, [...causes]))
+  }
+}
+
+/** Runs a wait. Aborts it, and throws component-failing, once one of its needs cannot be met. */
+export const unlessComponentsFail = <T>(
+  ctx: StepContext,
+  needs: readonly ComponentNeed[],
+  wait: (signal: AbortSignal) => Promise<T>,
+): Promise<T> => {
+  const findError = createComponentErrorFinder(ctx)
+  return unlessHopeless({ signal: ctx.signal, findError: () => findError(needs) }, wait)
+}
