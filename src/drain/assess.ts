@@ -5,11 +5,27 @@ import { isReady } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
+import {
+  type BlockedEviction,
+  findBlockedEvictions,
+  isBlockedForGood,
+  isOverdue,
+  toEvictionProblem,
+} from './blocked-evictions.js'
 import { findEvictionBlocker } from './budgets.js'
 import { getCordonReason, isNodeUnreachable, type Node } from './cordon.js'
-import { type DrainKind, findStrandedApplications, predictLosses } from './losses.js'
+import { isDeletedBeforeReboot } from './daemon-pods.js'
+import {
+  type DrainKind,
+  findStrandedApplications,
+  listMovingReplicas,
+  type MovingReplica,
+  predictLosses,
+} from './losses.js'
+import { getEvictedApplications } from './paced-eviction.js'
 import {
   corednsName,
+  getApplicationName,
   isMovable,
   isPodTerminating,
   isStandalone,
@@ -17,6 +33,7 @@ import {
   podName,
 } from './pods.js'
 import { findRecreationLosses } from './recreation.js'
+import { isStarting } from './start-time.js'
 import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained, and what the user allows. */
@@ -42,6 +59,11 @@ export interface DrainAssessment {
   kept: Set<string>
   /** Applications that fit on no other node, so the drain cannot wait for replacement pods. */
   stranded: Set<string>
+  /** Evictions that have to wait for other pods, which may still become ready. */
+  delayed: BlockedEviction[]
+  lastReplicas: MovingReplica[]
+  /** All pods on the node. */
+  pods: Pod[]
 }
 
 /** The reason that `cordon` records for each kind of drain. */
@@ -67,15 +89,49 @@ const restartableAddOns: readonly string[] = [
   'Deployment local-path-storage/local-path-provisioner',
 ]
 
+/** Whether a pod that an eviction waits for may fit on a node that joins first. */
+const mayGetNode = (
+  { failures }: BlockedEviction,
+  { nodes }: Workloads,
+  { staying = [] }: DrainIntent,
+): boolean =>
+  failures.some(({ kind }) => kind === 'unschedulable') &&
+  staying.some((name) => !nodes.some(({ metadata }) => metadata.name === name))
+
+const isOwnPod = (pod: Pod): boolean =>
+  restartableAddOns.includes(getApplicationName(pod)) ||
+  pod.metadata.labels?.['app.kubernetes.io/managed-by'] === 'quorate'
+
+/** The user's pods that lose their emptyDir volumes, as `namespace/name (volumes)`. */
+export const listDeletedEmptyDirs = (
+  { pods, kept }: DrainAssessment,
+  kind: DrainKind,
+): string[] => {
+  const isDeleted = (pod: Pod): boolean => {
+    if (isMovable(pod)) return !kept.has(podName(pod))
+    return kind === 'remove' || (kind === 'reboot' && isDeletedBeforeReboot(pod))
+  }
+
+  return pods
+    .filter((pod) => isDeleted(pod) && !isPodTerminating(pod) && !isOwnPod(pod))
+    .flatMap((pod) => {
+      const volumes = (pod.spec?.volumes ?? []).filter(({ emptyDir }) => emptyDir)
+      const names = volumes.map(({ name }) => name).join(', ')
+      return names ? `${podName(pod)} (${names})` : []
+    })
+}
+
 /**
  * Predicts what a drain of this node would do. If the node returns to service, pods that fit on no
  * other node stay, because an eviction would only lengthen their outage. If the user accepts
- * losses, so do pods whose disruption budgets never allow an eviction.
+ * losses, so do pods whose disruption budgets cannot be met. `moving` names the applications that
+ * this command has evicted before: their pods are waited for, whatever their age.
  */
 export const assessWorkloads = (
   workloads: Workloads,
   node: string,
   intent: DrainIntent,
+  moving: ReadonlySet<string> = new Set(),
 ): DrainAssessment => {
   const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = intent
   const isTemporary = returnsToService(kind)
@@ -107,6 +163,29 @@ export const assessWorkloads = (
     else obstacles.push({ ...obstacle.problem, machine: node })
   }
 
+  const strandedNames = new Set(stranded.map(({ application }) => application))
+  const listPodsToEvict = (): Pod[] =>
+    ignoresBudgets ? [] : pods.filter((pod) => !kept.has(podName(pod)))
+
+  const blocked = findBlockedEvictions(workloads, listPodsToEvict(), strandedNames)
+  const hopeless = blocked.filter(
+    (eviction) =>
+      !moving.has(getApplicationName(eviction.pod)) &&
+      !mayGetNode(eviction, workloads, intent) &&
+      isBlockedForGood(eviction, workloads.nodes, (failure) => isOverdue(failure, eviction)),
+  )
+
+  const replicaLosses: Loss[] = []
+  for (const eviction of hopeless) {
+    const application = getApplicationName(eviction.pod)
+    const problem = toEvictionProblem(eviction)
+    if (!eviction.budget) replicaLosses.push({ loses: 'replica', application, problem })
+
+    if (acceptLoss && isTemporary) kept.add(podName(eviction.pod))
+    else if (eviction.budget) obstacles.push(problem)
+    else strandedNames.add(application)
+  }
+
   const isRelevant = ({ loses, application, problem }: Loss): boolean => {
     if (problem.machine !== node) return false
     if (loses === 'pod' && standalone !== 'refuse') return false
@@ -116,10 +195,16 @@ export const assessWorkloads = (
   }
 
   return {
-    losses: predictLosses(workloads, leaving, kind, staying).filter(isRelevant),
+    losses: [
+      ...predictLosses(workloads, leaving, kind, staying).filter(isRelevant),
+      ...replicaLosses,
+    ],
     obstacles,
     kept,
-    stranded: new Set(stranded.map(({ application }) => application)),
+    stranded: strandedNames,
+    delayed: blocked.filter((eviction) => !hopeless.includes(eviction)),
+    lastReplicas: listMovingReplicas(workloads, leaving, listPodsToEvict()),
+    pods: workloads.pods.filter((pod) => pod.spec?.nodeName === node),
   }
 }
 
@@ -139,12 +224,14 @@ const toSchedulable = (node: Node): Node => {
 
 /**
  * Assesses a drain for a plan. Other nodes that an interrupted run of the same command left
- * cordoned count as schedulable, because the command uncordons them first.
+ * cordoned count as schedulable, because the command uncordons them first. Likewise, the starting
+ * pods of the applications that it first waits for (`listAwaited`) count as ready.
  */
 export const assessDrain = async (
   access: ApiAccess,
   node: string,
   intent: DrainIntent,
+  listAwaited: (node: Node) => string[] = () => [],
 ): Promise<DrainAssessment> => {
   const workloads = await readCachedWorkloads(access)
   const { kind } = intent
@@ -156,7 +243,20 @@ export const assessDrain = async (
   const nodes = workloads.nodes.map((other) =>
     willBeUncordoned(other) ? toSchedulable(other) : other,
   )
-  const assessment = assessWorkloads({ ...workloads, nodes }, node, intent)
+
+  const otherNodes = nodes.filter(({ metadata }) => metadata.name !== node)
+  const awaited = new Set(returnsToService(kind) ? otherNodes.flatMap(listAwaited) : [])
+  const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+  const pods = workloads.pods.map((pod) =>
+    isStarting(pod) && awaited.has(getApplicationName(pod)) ? { ...pod, status } : pod,
+  )
+
+  const assessment = assessWorkloads(
+    { ...workloads, nodes, pods },
+    node,
+    intent,
+    getEvictedApplications(access),
+  )
 
   const podsToEvict = workloads.pods.filter(
     (pod) => pod.spec?.nodeName === node && isMovable(pod) && !assessment.kept.has(podName(pod)),

@@ -37,6 +37,20 @@ const neverAllowsEviction = ({ metadata, status }: Budget): boolean =>
   (status?.expectedPods ?? 0) > 0 &&
   (status?.desiredHealthy ?? 0) >= (status?.expectedPods ?? 0)
 
+/**
+ * Whether a budget refuses the eviction of this pod now, and would allow it with more ready pods
+ * (Kubernetes: pkg/registry/core/pod/storage/eviction.go).
+ */
+export const lacksReadyPods = (budget: Budget, pod: Pod): boolean => {
+  const { observedGeneration, currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {}
+  if (observedGeneration !== budget.metadata.generation) return false
+  if (canIgnoreBudget(pod) || neverAllowsEviction(budget)) return false
+  if (isReady(pod)) return currentHealthy <= desiredHealthy
+  if (budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow') return false
+
+  return currentHealthy < Math.max(desiredHealthy, 1)
+}
+
 const hasOwner = ({ metadata }: KubernetesObject): boolean =>
   ((metadata.ownerReferences ?? []) as unknown[]).length > 0
 

@@ -41,6 +41,10 @@ export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === t
 export const getCordonReason = ({ metadata }: Node): string | undefined =>
   metadata.annotations?.[reasonAnnotation]
 
+/** Whether quorate has cordoned the node, and will uncordon it by itself. */
+export const isInMaintenance = (node: Node): boolean =>
+  ['reboot', 'upgrade'].includes(getCordonReason(node) ?? '')
+
 /**
  * Cordons a node, so that it gets no new pods. `reason` is one word, such as `reboot`. Only
  * `uncordon` with the same reason reverts it, even after quorate was killed. Returns false if the

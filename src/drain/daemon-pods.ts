@@ -1,5 +1,4 @@
 import { until } from '../base/until.js'
-import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { isNodeUnreachable, type Node, readNode } from './cordon.js'
 import {
@@ -7,7 +6,6 @@ import {
   getControllerRef,
   getGracePeriodMs,
   isMovable,
-  isPodTerminating,
   listPodsOnNode,
   type Pod,
   podName,
@@ -21,6 +19,11 @@ import { changeTaint } from './taints.js'
  */
 const taintKey = 'quorate.dev/away'
 const timeoutMs = 60_000
+
+/** Whether a reboot deletes this pod of a DaemonSet. */
+export const isDeletedBeforeReboot = (pod: Pod): boolean =>
+  getControllerRef(pod)?.kind === 'DaemonSet' &&
+  !tolerates(pod, { key: taintKey, effect: 'NoExecute' })
 
 /**
  * Stops DaemonSet pods, such as an ingress controller, before their drained node shuts down.
@@ -53,7 +56,13 @@ export const terminateDaemonPods = async (access: ApiAccess, name: string): Prom
   }
 
   return until(
-    { everyMs: 300, withinMs: graceMs + timeoutMs, signal: access.signal, clock: access.clock },
+    {
+      waitsFor: () => `${remainingPods.map(podName).join(', ')} to terminate`,
+      everyMs: 300,
+      withinMs: graceMs + timeoutMs,
+      signal: access.signal,
+      clock: access.clock,
+    },
     poll,
     () => remainingPods.map(podName),
   )
@@ -67,18 +76,3 @@ export const admitDaemonPods = (access: ApiAccess, name: string): Promise<void> 
 
 export const hasAwayTaint = ({ spec }: Node): boolean =>
   spec?.taints?.some((taint) => taint.key === taintKey) === true
-
-/** The DaemonSets that have a ready pod on a node, as NAMESPACE/NAME. */
-export const listReadyDaemonSets = async (access: ApiAccess, name: string): Promise<string[]> => {
-  const pods = await queryApiServer(access, (client) => listPodsOnNode(client, name))
-
-  const daemonSets: string[] = []
-  for (const pod of pods) {
-    const owner = getControllerRef(pod)
-    if (owner?.kind === 'DaemonSet' && isReady(pod) && !isPodTerminating(pod)) {
-      daemonSets.push(`${pod.metadata.namespace}/${owner.name}`)
-    }
-  }
-
-  return daemonSets
-}

@@ -5,12 +5,16 @@
 import { realClock } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
+import { whileWaiting } from '../base/waiting.js'
+import { isReady } from '../client/kubernetes-object.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { cordonReasons, type DrainAssessment, type DrainIntent } from './assess.js'
+import { describeBlockedEviction } from './blocked-evictions.js'
 import { type Budget, listDisruptionBudgets } from './budgets.js'
 import { cordon, cordonTaint, isNodeUnreachable, readNode, uncordon } from './cordon.js'
-import { createPacedEvictor, evictionIntervalMs } from './paced-eviction.js'
+import { watchRefusedEvictions } from './eviction-watch.js'
+import { createPacedEvictor, evictionIntervalMs, getEvictedApplications } from './paced-eviction.js'
 import {
   getApplicationName,
   getControllerRef,
@@ -24,6 +28,7 @@ import {
   tolerates,
 } from './pods.js'
 import { findRecreationLosses } from './recreation.js'
+import { getDeclaredStartMs } from './start-time.js'
 import { endTurn, waitForTurn } from './turn.js'
 import { listAttachedVolumes } from './volumes.js'
 
@@ -35,6 +40,10 @@ export interface DrainOptions extends DrainIntent {
   onProgress?: (done: number, total: number) => void
   /** Called if the drain has to wait before it begins. */
   onWait?: (waitingFor: string) => void
+  /** Runs last before the first change. It can refuse the drain, or add to the pods that stay. */
+  prepare?: (assessment: DrainAssessment) => Promise<void>
+  /** Runs after the pods have moved. If it throws, the drain has failed. */
+  verify?: (remainingMs: number) => Promise<void>
 }
 
 /** All pods are given as namespace/name. */
@@ -77,8 +86,17 @@ const requireRecreatablePods = async (
     return losses.length === 0 || undefined
   }
 
+  const waitsFor = (): string =>
+    `new pods of ${losses.map(({ application }) => application).join(', ') || node} to be admitted`
+
   await until(
-    { everyMs: 5000, withinMs: admissionTimeoutMs, signal: access.signal, clock: access.clock },
+    {
+      waitsFor,
+      everyMs: 5000,
+      withinMs: admissionTimeoutMs,
+      signal: access.signal,
+      clock: access.clock,
+    },
     isAdmitted,
     () => {
       throw new AggregateError(losses.map(({ problem }) => new ProblemError(problem)))
@@ -138,6 +156,16 @@ const buildResult = (evictedPods: EvictedPods, groups: PodGroups, heldPods: Pod[
   }
 }
 
+const describeTermination = (pod: Pod): string => {
+  const finalizers = (pod.metadata.finalizers ?? []) as string[]
+  const details = [
+    `grace period ${getGracePeriodMs(pod) / 1000} s`,
+    ...finalizers.map((name) => `finalizer ${name}`),
+  ]
+
+  return `${podName(pod)} to terminate (${details.join(', ')})`
+}
+
 /**
  * Evicts the pods of a cordoned node, and waits until they have terminated and their volumes are
  * detached.
@@ -151,6 +179,7 @@ const emptyNode = async (
   const { withinMs = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
   const clock = access.clock ?? realClock
   const tryEvict = createPacedEvictor(access, stranded)
+  const explainRefusals = watchRefusedEvictions(access, node, stranded)
 
   const initialPods = await queryApiServer(access, (client) => listPodsOnNode(client, node))
   const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
@@ -158,7 +187,9 @@ const emptyNode = async (
   const evictedPods: EvictedPods = new Map()
   let waitingFor = 'its pods to terminate'
   let total = 0
-  let lastProgress = { state: '', atMs: 0 }
+  const startedMs = clock.nowMs()
+  let lastProgress = { state: '', atMs: startedMs }
+  let stallLimitMs = stallTimeoutMs
 
   const groupPods = (pods: readonly Pod[]): PodGroups => {
     const groups: PodGroups = { kept: [], returned: [], remaining: [] }
@@ -171,22 +202,38 @@ const emptyNode = async (
     return groups
   }
 
-  /** Evicts the pods in parallel. Returns the first refusal, if any. */
+  /** Evicts the pods in parallel. Returns what the refused evictions wait for. */
   const evictAll = async (
     client: NodeClient,
     pods: Pod[],
     budgets: Budget[],
-  ): Promise<string | undefined> => {
+  ): Promise<Map<Pod, string>> => {
+    const refusals = new Map<Pod, string>()
     const evictions = pods.map(async (pod) => {
       const refusal = await tryEvict(client, pod, budgets)
-      if (refusal !== undefined) return `${podName(pod)}: ${refusal}`
+      if (refusal !== undefined) {
+        refusals.set(pod, `${podName(pod)}: ${refusal}`)
+        return
+      }
 
       evictedPods.set(pod.metadata.uid, pod)
-      return undefined
+      if (isReady(pod)) getEvictedApplications(access).add(getApplicationName(pod))
     })
 
-    const refusals = await Promise.all(evictions)
-    return refusals.find((refusal) => refusal !== undefined)
+    await Promise.all(evictions)
+    return refusals
+  }
+
+  const describeRemaining = async (pods: Pod[], refusals: Map<Pod, string>): Promise<string> => {
+    const blocked = await explainRefusals([...refusals.keys()])
+    const subjects = pods.map((pod) => {
+      const eviction = blocked.find((other) => other.pod.metadata.uid === pod.metadata.uid)
+      if (eviction) return describeBlockedEviction(eviction)
+
+      return refusals.get(pod) ?? describeTermination(pod)
+    })
+
+    return [...new Set(subjects)].join('; ')
   }
 
   const throwTimeout = (afterMs: number): never => {
@@ -198,6 +245,7 @@ const emptyNode = async (
     const state = `${evictedPods.size} evicted, ${remainingWork} remaining`
     if (state !== lastProgress.state) lastProgress = { state, atMs: clock.nowMs() }
 
+    stallLimitMs = limitMs
     const hasTimeLimit = options.withinMs !== undefined
     if (!hasTimeLimit && clock.nowMs() - lastProgress.atMs > limitMs) throwTimeout(limitMs)
   }
@@ -216,7 +264,7 @@ const emptyNode = async (
 
     const previousEvictionCount = evictedPods.size
     const podsToEvict = remainingPods.filter((pod) => !isPodTerminating(pod))
-    const refusal = await evictAll(client, podsToEvict, budgets)
+    const refusals = await evictAll(client, podsToEvict, budgets)
 
     // An unreachable kubelet confirms no termination, so there is nothing to wait for.
     if (isUnreachable && evictedPods.size === previousEvictionCount) {
@@ -228,11 +276,11 @@ const emptyNode = async (
     onProgress(total - remainingPods.length, total)
 
     if (remainingPods.length > 0) {
-      const gracePeriodsMs = remainingPods.map((pod) =>
-        isPodTerminating(pod) ? getGracePeriodMs(pod) : 0,
+      const declaredTimesMs = remainingPods.map((pod) =>
+        isPodTerminating(pod) ? getGracePeriodMs(pod) : getDeclaredStartMs(pod),
       )
-      waitingFor = refusal ?? `${remainingPods.map(podName).join(', ')} to terminate`
-      throwIfStalled(`${remainingPods.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
+      waitingFor = await describeRemaining(remainingPods, refusals)
+      throwIfStalled(`${remainingPods.length} pods`, stallTimeoutMs + Math.max(...declaredTimesMs))
       return undefined
     }
 
@@ -250,7 +298,11 @@ const emptyNode = async (
   }
 
   const retryOptions = { everyMs: evictionIntervalMs, withinMs, signal: access.signal, clock }
-  return until(retryOptions, attempt, () => throwTimeout(withinMs))
+  const getLimitMs = (): number => options.withinMs ?? lastProgress.atMs + stallLimitMs - startedMs
+
+  return whileWaiting({ waitsFor: () => waitingFor, withinMs: getLimitMs }, () =>
+    until(retryOptions, attempt, () => throwTimeout(withinMs)),
+  )
 }
 
 /** Throws the obstacles, and also the losses unless the user accepts them. */
@@ -269,7 +321,7 @@ export const requireDrainable = (
  * Uncordons the node after a failed drain, because a half-drained, cordoned node would be worse
  * than before. Runs even if the caller's signal has aborted.
  */
-const rollBackCordon = async (
+export const rollBackCordon = async (
   access: ApiAccess,
   node: string,
   reason: string,
@@ -302,7 +354,7 @@ const requirePodsMoved = (node: string, { held, returned }: DrainResult): void =
  * Cordons a node and evicts its pods within their disruption budgets. Another call resumes an
  * interrupted drain. After a reboot or an upgrade, call `endTurn` once the node is back.
  *
- * Throws the problems of the assessment before any change. Throws drain-timed-out after rolling
+ * Throws the problems of the assessment before any change. After any later failure, it rolls
  * back its cordon. A plain drain that leaves pods behind throws pods-held-by-silent-node or
  * pods-return-to-node, and the node stays cordoned.
  */
@@ -312,6 +364,7 @@ export const drainNode = async (
   options: DrainOptions,
 ): Promise<DrainResult> => {
   const reason = cordonReasons[options.kind]
+  const clock = access.clock ?? realClock
   let isOwnCordon = false
   let result: DrainResult
 
@@ -319,9 +372,12 @@ export const drainNode = async (
     const assessment = await waitForTurn(access, node, options, options.onWait ?? (() => {}))
     requireDrainable(assessment, options.acceptLoss)
     if (!options.acceptLoss) await requireRecreatablePods(access, node, assessment)
+    await options.prepare?.(assessment)
 
     isOwnCordon = await cordon(access, node, reason)
+    const deadlineMs = clock.nowMs() + (options.withinMs ?? Number.POSITIVE_INFINITY)
     result = await emptyNode(access, node, assessment, options)
+    if (result.held.length === 0) await options.verify?.(deadlineMs - clock.nowMs())
   } catch (error) {
     endTurn(access, node)
     if (isOwnCordon) await rollBackCordon(access, node, reason, error)

@@ -10,6 +10,7 @@ import { cordonTaint, isNodeUnreachable, type Node } from './cordon.js'
 import { Placement } from './placement.js'
 import {
   getApplicationName,
+  isLongRunning,
   isMovable,
   isPodTerminating,
   isStandalone,
@@ -97,6 +98,26 @@ const groupLastReplicas = (
   }
 
   return podsByApplication
+}
+
+/** A pod of an application whose ready replicas all move, and the nodes that it may move to. */
+export interface MovingReplica {
+  pod: Pod
+  nodes: Node[]
+}
+
+export const listMovingReplicas = (
+  state: SchedulingState,
+  leaving: readonly string[],
+  podsToEvict: readonly Pod[],
+): MovingReplica[] => {
+  const placement = new Placement(state, leaving)
+  const moves = (pod: Pod): boolean =>
+    isReady(pod) && isLongRunning(pod) && podsToEvict.includes(pod)
+
+  return [...groupLastReplicas(state, leaving).values()]
+    .flatMap((pods) => pods.find(moves) ?? [])
+    .map((pod) => ({ pod, nodes: placement.listNodes(pod) }))
 }
 
 /**

@@ -14,6 +14,15 @@ export const evictionIntervalMs = 500
  */
 const lastEvictions = new WeakMap<ApiAccess, Map<string, number>>()
 
+const evictedApplications = new WeakMap<ApiAccess, Set<string>>()
+
+/** The applications of which the drains with this access have evicted a ready pod. */
+export const getEvictedApplications = (access: ApiAccess): Set<string> => {
+  const applications = evictedApplications.get(access) ?? new Set<string>()
+  evictedApplications.set(access, applications)
+  return applications
+}
+
 /** Evicts the pod, or returns the reason why that is not possible now. */
 export type Evictor = (
   client: NodeClient,

@@ -121,6 +121,13 @@ export class Placement {
     return this.#findFirstFit(pod)?.node.metadata.name
   }
 
+  /** All nodes that fit. */
+  listNodes(pod: Pod): Node[] {
+    return this.#candidates
+      .filter(({ node, pods }) => this.#findObstacle(pod, node, pods) === undefined)
+      .map(({ node }) => node)
+  }
+
   /** The first node that fits without preemption. */
   findNodeWithRoom(pod: Pod): string | undefined {
     return this.findNode({ ...pod, spec: { ...pod.spec, preemptionPolicy: 'Never' } })

@@ -1,4 +1,4 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import type { Taint } from './cordon.js'
 import type { LabelSelector, NodeSelector } from './selectors.js'
@@ -10,7 +10,19 @@ export interface OwnerReference {
   controller?: boolean
 }
 
+interface Probe {
+  initialDelaySeconds?: number
+  periodSeconds?: number
+  successThreshold?: number
+  failureThreshold?: number
+}
+
 export interface Container {
+  image?: string
+  imagePullPolicy?: string
+  startupProbe?: Probe
+  readinessProbe?: Probe
+  livenessProbe?: Probe
   restartPolicy?: string
   resources?: { requests?: Record<string, string> }
   ports?: { hostPort?: number; hostIP?: string; protocol?: string }[]
@@ -31,6 +43,9 @@ export interface Pod extends KubernetesObject {
       nodeAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector }
       podAntiAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: PodAffinityTerm[] }
     }
+    restartPolicy?: string
+    serviceAccountName?: string
+    imagePullSecrets?: { name: string }[]
     priority?: number
     preemptionPolicy?: string
     containers?: Container[]
@@ -38,9 +53,18 @@ export interface Pod extends KubernetesObject {
     resources?: { requests?: Record<string, string> }
     terminationGracePeriodSeconds?: number
     tolerations?: { key?: string; operator?: string; value?: string; effect?: string }[]
-    volumes?: { persistentVolumeClaim?: { claimName: string } }[]
+    volumes?: { name?: string; emptyDir?: object; persistentVolumeClaim?: { claimName: string } }[]
   }
-  status?: { phase?: string; conditions?: { type: string; status: string }[] }
+  status?: {
+    phase?: string
+    message?: string
+    nominatedNodeName?: string
+    conditions?: { type: string; status: string; lastTransitionTime?: string }[]
+    containerStatuses?: {
+      name: string
+      state?: { running?: { startedAt?: string }; waiting?: { reason?: string } }
+    }[]
+  }
 }
 
 /** The name in the format of kubectl: namespace/name. */
@@ -52,18 +76,27 @@ export const getControllerRef = ({ metadata }: Pod): OwnerReference | undefined 
 export const isStandalone = (pod: Pod): boolean => getControllerRef(pod) === undefined
 
 /**
- * The object that users know the pod by, as `Kind namespace/name`. A Deployment names its
- * ReplicaSets after the hash of their template.
+ * The object that users know the pod by. A Deployment names its ReplicaSets after the hash of their
+ * template.
  */
-export const getApplicationName = (pod: Pod): string => {
-  const { namespace, labels } = pod.metadata
-  const { kind, name } = getControllerRef(pod) ?? { kind: 'Pod', name: pod.metadata.name }
+export const getApplicationRef = (pod: Pod): KubernetesObject => {
+  const { namespace = 'default', labels } = pod.metadata
+  const self = { apiVersion: 'v1', kind: 'Pod', name: pod.metadata.name }
+  const { apiVersion, kind, name } = getControllerRef(pod) ?? self
+
   const suffix = `-${labels?.['pod-template-hash']}`
   if (kind === 'ReplicaSet' && name.endsWith(suffix)) {
-    return `Deployment ${namespace}/${name.slice(0, -suffix.length)}`
+    const metadata = { namespace, name: name.slice(0, -suffix.length) }
+    return { apiVersion, kind: 'Deployment', metadata }
   }
 
-  return `${kind} ${namespace}/${name}`
+  return { apiVersion, kind, metadata: { namespace, name } }
+}
+
+/** The application of a pod, as `Kind namespace/name`. */
+export const getApplicationName = (pod: Pod): string => {
+  const { kind, metadata } = getApplicationRef(pod)
+  return `${kind} ${metadata.namespace}/${metadata.name}`
 }
 
 /** The application name of the CoreDNS pods. */
@@ -97,6 +130,23 @@ export const isFinished = ({ status }: Pod): boolean =>
 export const isPodTerminating = ({ metadata }: Pod): boolean =>
   metadata.deletionTimestamp !== undefined
 
+export const isServing = (pod: Pod): boolean => isReady(pod) && !isPodTerminating(pod)
+
+export const listContainers = ({ spec }: Pod): Container[] => [
+  ...(spec?.initContainers ?? []),
+  ...(spec?.containers ?? []),
+]
+
+const isMirrorPod = ({ metadata }: Pod): boolean =>
+  metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
+
+/** False for a pod that finishes by itself, as in a Job, and for a static pod. */
+export const isLongRunning = (pod: Pod): boolean =>
+  (pod.spec?.restartPolicy ?? 'Always') === 'Always' && !isMirrorPod(pod)
+
+/** Marks the pods with which quorate tests whether a node can pull an image. */
+export const pullTestLabel = 'quorate.dev/pull-test'
+
 /** Whether the pod can be evicted regardless of its budget (Kubernetes: canIgnorePDB). */
 export const canIgnoreBudget = ({ status }: Pod): boolean =>
   ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
@@ -106,7 +156,8 @@ export const canIgnoreBudget = ({ status }: Pod): boolean =>
  * mirror pod only represents a static pod, and a finished pod no longer runs.
  */
 export const isMovable = (pod: Pod): boolean =>
-  pod.metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
+  !isMirrorPod(pod) &&
+  pod.metadata.labels?.[pullTestLabel] === undefined &&
   getControllerRef(pod)?.kind !== 'DaemonSet' &&
   !isFinished(pod)
 

@@ -3,7 +3,9 @@
 
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
+import { whileWaiting } from '../base/waiting.js'
 import { isReady } from '../client/kubernetes-object.js'
+import { problemCodes } from '../model/problem-codes.js'
 import type { ApiAccess } from './access.js'
 import {
   assessWorkloads,
@@ -12,12 +14,14 @@ import {
   returnsToService,
 } from './assess.js'
 import { predictLosses } from './losses.js'
+import { getEvictedApplications } from './paced-eviction.js'
 import { Placement } from './placement.js'
 import { getApplicationName, isPodTerminating, type Pod } from './pods.js'
+import { getDeclaredStartMs } from './start-time.js'
 import { readWorkloads, type Workloads } from './workloads.js'
 
 /** How long to wait for another node. Longer than a reboot may take. */
-const otherNodeTimeoutMs = 1_200_000
+export const otherNodeTimeoutMs = 1_200_000
 /** How long to wait for a starting replica. */
 const replicaTimeoutMs = 600_000
 /** Shorter, because a user who accepts the loss may know that the replica never becomes ready. */
@@ -31,6 +35,10 @@ const maintenanceByAccess = new WeakMap<ApiAccess, Set<string>>()
 /** Marks the node as back in service, so that drains that wait for it can continue. */
 export const endTurn = (access: ApiAccess, node: string): void =>
   void maintenanceByAccess.get(access)?.delete(node)
+
+/** Whether this command has taken another node out of service, and will bring it back. */
+export const isOtherNodeAway = (access: ApiAccess, node: string): boolean =>
+  [...(maintenanceByAccess.get(access) ?? [])].some((other) => other !== node)
 
 /** An application with a loss on this node, of which another replica is about to become ready. */
 const findStartingApplication = (
@@ -46,9 +54,12 @@ const findStartingApplication = (
     return workloads.nodes.some((other) => other.metadata.name === assignedNode && isReady(other))
   }
 
-  return losses.find(({ application }) =>
-    workloads.pods.some((pod) => getApplicationName(pod) === application && isStarting(pod)),
-  )?.application
+  // The other replicas of an application that is not recreated are known to be stuck.
+  return losses
+    .filter(({ problem }) => problem.code !== problemCodes['pod-not-recreated'])
+    .find(({ application }) =>
+      workloads.pods.some((pod) => getApplicationName(pod) === application && isStarting(pod)),
+    )?.application
 }
 
 /**
@@ -68,12 +79,13 @@ export const waitForTurn = (
   const nodesInMaintenance = maintenanceByAccess.get(access) ?? new Set<string>()
   maintenanceByAccess.set(access, nodesInMaintenance)
 
-  let currentWait = { subject: '', sinceMs: 0 }
+  const startedMs = clock.nowMs()
+  let currentWait = { subject: 'the list of pods', sinceMs: startedMs, limitMs: 30_000 }
 
   /** Reports a new wait once. Returns false when its time limit has passed. */
   const keepWaitingFor = (subject: string, limitMs: number): boolean => {
     if (currentWait.subject !== subject) {
-      currentWait = { subject, sinceMs: clock.nowMs() }
+      currentWait = { subject, sinceMs: clock.nowMs(), limitMs }
       onWait(subject)
     }
 
@@ -92,14 +104,16 @@ export const waitForTurn = (
 
     if (!application) return false
 
-    const limitMs = acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs
+    const replicas = assessment.pods.filter((pod) => getApplicationName(pod) === application)
+    const declaredMs = Math.max(0, ...replicas.map(getDeclaredStartMs))
+    const limitMs = declaredMs + (acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs)
     return keepWaitingFor(`another replica of ${application}`, limitMs)
   }
 
   const attempt = async (): Promise<DrainAssessment | undefined> => {
     const workloads = await readWorkloads(access)
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
-    const assessment = assessWorkloads(workloads, node, intent)
+    const assessment = assessWorkloads(workloads, node, intent, getEvictedApplications(access))
     if (!returnsToService(kind)) return assessment
     if (mustWait(workloads, assessment)) return undefined
 
@@ -107,11 +121,15 @@ export const waitForTurn = (
     return assessment
   }
 
-  return until(
-    { everyMs: 2000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock },
-    attempt,
-    (lastError) => {
-      throw lastError
-    },
-  )
+  const poll = (): Promise<DrainAssessment> =>
+    until(
+      { everyMs: 2000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock },
+      attempt,
+      (lastError) => {
+        throw lastError
+      },
+    )
+
+  const withinMs = (): number => currentWait.sinceMs + currentWait.limitMs - startedMs
+  return whileWaiting({ waitsFor: () => currentWait.subject, withinMs }, poll)
 }

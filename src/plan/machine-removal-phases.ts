@@ -55,7 +55,7 @@ export const buildMachineRemovalStage = (
         'leave/drain',
         'its pods are moved to other machines',
         () => leavingNodes,
-        [all('leave/cordon')],
+        [all('leave/cordon'), previous('leave/drain')],
         { lane },
       ),
       phase(

@@ -5,14 +5,13 @@ import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
 import {
-  assessDrain,
   assessWorkloads,
   cordonReasons,
   type DrainAssessment,
   type DrainIntent,
 } from '../drain/assess.js'
 import { cordon, isCordoned, type Node, nodePath } from '../drain/cordon.js'
-import { isDrained, requireDrainable } from '../drain/drain.js'
+import { isDrained, requireDrainable, rollBackCordon } from '../drain/drain.js'
 import { listPodsOnNode } from '../drain/pods.js'
 import { readWorkloads } from '../drain/workloads.js'
 import { retryEtcdOperation } from '../etcd/access.js'
@@ -23,9 +22,11 @@ import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster
 import { toMachineName } from '../model/host-names.js'
 import { listBlockingTaints } from '../model/node.js'
 import { problem } from '../model/problem.js'
+import { applicationsPendingReason } from './applications/guard.js'
+import { getApplicationRecord } from './applications/record.js'
 import type { StepContext } from './context.js'
 import { findBalancerRemovalBlocker, leaveVipManagers } from './leaving-balancer.js'
-import { movePods, stopDaemonPods, warnAbout } from './move-pods.js'
+import { movePods, previewDrain, stopDaemonPods, warnAbout, withNotes } from './move-pods.js'
 import { buildSuccessorNode } from './node-settings.js'
 import { findSignOfLife } from './sign-of-life.js'
 import type { StepStatus, StepWork } from './step.js'
@@ -142,7 +143,7 @@ const readDrainIntent = async (
 const findRemainingRisks = async (
   { responds }: LeavingMachines,
   name: string,
-  { losses, obstacles }: DrainAssessment,
+  { losses, obstacles }: Pick<DrainAssessment, 'losses' | 'obstacles'>,
 ): Promise<Pick<DrainAssessment, 'losses' | 'obstacles'>> => {
   if (await responds(name)) return { losses, obstacles }
 
@@ -167,7 +168,13 @@ const waitForDeletion = async (
     return node?.metadata.deletionTimestamp === undefined || undefined
   }
 
-  const retryOptions = { everyMs: 500, withinMs: 30_000, signal: ctx.signal, clock: ctx.clock }
+  const retryOptions = {
+    waitsFor: () => `the finalizers of Node ${name}: ${finalizers.join(', ')}`,
+    everyMs: 500,
+    withinMs: 30_000,
+    signal: ctx.signal,
+    clock: ctx.clock,
+  }
   const isDeleted = await until<boolean>(retryOptions, isGone, () => false)
   if (isDeleted) return
 
@@ -250,7 +257,7 @@ const buildObstaclesWork = (leaving: LeavingMachines, queries: CachedQueries): S
     const blockedStatus = await queries.blockIfRunning(ctx, name)
     if (blockedStatus) return blockedStatus
 
-    const assessment = await assessDrain(
+    const assessment = await previewDrain(
       ctx,
       toMachineName(name),
       await queries.getDrainIntent(ctx),
@@ -285,20 +292,30 @@ const buildCordonWork = (leaving: LeavingMachines): StepWork => ({
 
 const buildDrainWork = (leaving: LeavingMachines, queries: CachedQueries): StepWork => ({
   observe: async (ctx, name) => {
-    if (!(await findNode(ctx, leaving, name))) return done
+    const node = await findNode(ctx, leaving, name)
+    if (!node) return done
     // The pods of an unreachable machine are deleted together with its Node.
     if (!(await leaving.responds(name))) return done
-    if (await isDrained(ctx, toMachineName(name))) return done
+    if (await isDrained(ctx, toMachineName(name))) {
+      return getApplicationRecord(node)
+        ? { state: 'todo', reason: applicationsPendingReason }
+        : done
+    }
 
-    return { ...removedFromFile, interrupts: ['pods'] }
+    const intent = await queries.getDrainIntent(ctx)
+    const { notes } = await previewDrain(ctx, toMachineName(name), intent)
+    return withNotes({ ...removedFromFile, interrupts: ['pods'] }, notes)
   },
   run: async (ctx, name) => {
-    await movePods(
-      ctx,
-      toMachineName(name),
-      `leave/drain/${name}`,
-      await queries.getDrainIntent(ctx),
-    )
+    const intent = await queries.getDrainIntent(ctx)
+
+    try {
+      await movePods(ctx, toMachineName(name), `leave/drain/${name}`, intent)
+    } catch (error) {
+      // No machine is removed unless all are drained.
+      for (const node of intent.leaving ?? []) await rollBackCordon(ctx, node, removalReason, error)
+      throw error
+    }
   },
 })
 

@@ -1,5 +1,6 @@
 // The step that reboots one machine: drain it, hand over the etcd leadership, reboot, wait for the
-// kubelet and kube-proxy, and uncordon. The entry point is `buildRebootWork`.
+// kubelet and kube-proxy, uncordon, and wait for its applications. The entry point is
+// `buildRebootWork`.
 
 import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
@@ -8,7 +9,7 @@ import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from '../drain/access.js'
 import { cordonReasons } from '../drain/assess.js'
 import { getCordonReason, type Node, nodePath, readNode, uncordon } from '../drain/cordon.js'
-import { admitDaemonPods, hasAwayTaint, listReadyDaemonSets } from '../drain/daemon-pods.js'
+import { admitDaemonPods, hasAwayTaint } from '../drain/daemon-pods.js'
 import { isPodTerminating, listPodsOnNode, podName } from '../drain/pods.js'
 import { endTurn } from '../drain/turn.js'
 import { prepareToStopAfterApiServer, requireQuorumWithoutMember } from '../etcd/stop.js'
@@ -17,6 +18,8 @@ import { guestScript } from '../machine/guest-script.js'
 import { nodes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { getVipManager } from '../virtual-ip/managers.js'
+import { applicationsPendingReason, requireApplications } from './applications/guard.js'
+import { getApplicationRecord } from './applications/record.js'
 import type { StepContext } from './context.js'
 import { movePods, stopDaemonPods, warnAbout, withDrainLosses } from './move-pods.js'
 import type { StepStatus, StepWork } from './step.js'
@@ -31,7 +34,6 @@ const queryTimeoutMs = 3000
 const bootTimeoutMs = 900_000
 const nodeReadyTimeoutMs = 180_000
 const servicesTimeoutMs = 90_000
-const daemonSetsTimeoutMs = 180_000
 
 /** The exit code with which guest/steps/reboot.sh reports that the reboot was refused. */
 const refusedExitCode = 75
@@ -110,40 +112,6 @@ const acceptPodsAgain = async (ctx: StepContext, machine: string): Promise<void>
 }
 
 /**
- * Waits for DaemonSets such as the network plugin or a storage driver, which the pods drained from
- * the next machine will need. A timeout is only a warning.
- */
-const waitForDaemonSets = async (
-  ctx: StepContext & Pick<ApiAccess, 'clock'>,
-  machine: string,
-  daemonSets: readonly string[],
-): Promise<void> => {
-  if (daemonSets.length === 0) return
-
-  let missing = daemonSets
-
-  const areBack = async (): Promise<true | undefined> => {
-    const ready = await listReadyDaemonSets(ctx, machine)
-    missing = daemonSets.filter((name) => !ready.includes(name))
-    return missing.length === 0 || undefined
-  }
-
-  const { signal, clock } = ctx
-  await until<boolean>(
-    { everyMs: 500, withinMs: daemonSetsTimeoutMs, signal, clock },
-    areBack,
-    () => false,
-  )
-
-  warnAbout(
-    ctx,
-    machine,
-    missing,
-    `${daemonSetsTimeoutMs / 1000} s after the reboot, these DaemonSets have no ready pod there`,
-  )
-}
-
-/**
  * Whether the kubelet has reported since the reboot. Until then, the node still has its old status.
  */
 const hasReported = async (ctx: StepContext, machine: string): Promise<boolean> => {
@@ -184,7 +152,12 @@ const anyNodeHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
 const waitForServices = (ctx: StepContext, machine: string): Promise<true> =>
   waitUntil(
     ctx,
-    { everyMs: 300, withinMs: servicesTimeoutMs, isTransient: () => true },
+    {
+      waitsFor: `kube-proxy to write its rules on ${machine}`,
+      everyMs: 300,
+      withinMs: servicesTimeoutMs,
+      isTransient: () => true,
+    },
     () => hasServiceRules(ctx, machine),
     (cause) => {
       throw problemError(
@@ -199,7 +172,12 @@ const waitForKubelet = (ctx: StepContext, machine: string): Promise<true> =>
   waitUntil(
     ctx,
     // If this machine has the only API server, it can take minutes until it responds.
-    { everyMs: 300, withinMs: nodeReadyTimeoutMs, isTransient: () => true },
+    {
+      waitsFor: `Node ${machine} to become ready`,
+      everyMs: 300,
+      withinMs: nodeReadyTimeoutMs,
+      isTransient: () => true,
+    },
     () => hasReported(ctx, machine),
     (cause) => {
       throw problemError(
@@ -231,8 +209,10 @@ const observeRebootedMachine = async (ctx: StepContext, machine: string): Promis
 
   const node = await readNode(ctx, machine)
   const acceptsPods = getCordonReason(node) !== rebootReason && !hasAwayTaint(node)
+  if (!acceptsPods) return { state: 'todo', reason: 'accepts no pods yet' }
+  if (getApplicationRecord(node)) return { state: 'todo', reason: applicationsPendingReason }
 
-  return acceptsPods ? { state: 'done' } : { state: 'todo', reason: 'accepts no pods yet' }
+  return { state: 'done' }
 }
 
 const observeReboot = async (
@@ -251,16 +231,9 @@ const observeReboot = async (
   return isNode(ctx, machine) ? withDrainLosses(ctx, machine, { kind: 'reboot' }, status) : status
 }
 
-/** What ran on a node before its reboot, and is expected there afterwards. */
-interface ExpectedWorkloads {
-  daemonSets: string[]
-  remainingPods: string[]
-}
-
-const prepareReboot = async (ctx: StepContext, machine: string): Promise<ExpectedWorkloads> => {
+const prepareReboot = async (ctx: StepContext, machine: string): Promise<string[]> => {
   try {
-    const daemonSets = isNode(ctx, machine) ? await listReadyDaemonSets(ctx, machine) : []
-    return { daemonSets, remainingPods: await handOver(ctx, machine) }
+    return await handOver(ctx, machine)
   } catch (error) {
     // The machine keeps running, so it accepts pods again. This must work even after the signal has
     // aborted.
@@ -323,7 +296,8 @@ const waitForBoot = async (
     return bootState === 'rebooted'
   }
 
-  await waitUntil(ctx, { everyMs: 200, withinMs: bootTimeoutMs }, hasRebooted, () => {
+  const waitsFor = `${machine} to boot`
+  await waitUntil(ctx, { waitsFor, everyMs: 200, withinMs: bootTimeoutMs }, hasRebooted, () => {
     throw problemError('machine-not-rebooted', { minutes: bootTimeoutMs / 60_000 }, { machine })
   })
 }
@@ -346,12 +320,12 @@ const runReboot = async (
 
   const needsServices =
     isNode(ctx, machine) && (await raceWithAbort(anyNodeHasServiceRules(ctx), ctx.signal))
-  let workloads: ExpectedWorkloads = { daemonSets: [], remainingPods: [] }
+  let remainingPods: string[] = []
   let isConfirmed = true
 
   if ((await readBootState(ctx, machine, request)) === 'not-rebooted') {
     reportProgress(0, 'other machines take over')
-    workloads = await prepareReboot(ctx, machine)
+    remainingPods = await prepareReboot(ctx, machine)
 
     reportProgress(1, 'reboots')
     // The connection may close before the command returns, or before it arrives.
@@ -371,8 +345,9 @@ const runReboot = async (
   if (needsServices) await waitForServices(ctx, machine)
 
   await acceptPodsAgain(ctx, machine)
-  await waitForDaemonSets(ctx, machine, workloads.daemonSets)
-  await reportDeletedPods(ctx, machine, workloads.remainingPods)
+  endTurn(ctx, machine)
+  await reportDeletedPods(ctx, machine, remainingPods)
+  await requireApplications(ctx, machine)
 }
 
 /**
@@ -380,7 +355,31 @@ const runReboot = async (
  * step, so that an interruption leaves no machine halfway. After a kill, it continues from the
  * current state and does not reboot a machine twice.
  */
-export const buildRebootWork = (request: RebootTargets): StepWork => ({
-  observe: (ctx, machine) => observeReboot(ctx, machine, request),
-  run: (ctx, machine) => runReboot(ctx, machine, request).finally(() => endTurn(ctx, machine)),
-})
+export const buildRebootWork = (request: RebootTargets): StepWork => {
+  /** Machines that an earlier run has rebooted. They interrupt nothing, so no gate follows them. */
+  const unfinished = new Set<string>()
+  const runs = new Map<string, Promise<void>>()
+
+  const runOnce = (ctx: StepContext, machine: string): Promise<void> => {
+    const run =
+      runs.get(machine) ?? runReboot(ctx, machine, request).finally(() => endTurn(ctx, machine))
+    runs.set(machine, run)
+    return run
+  }
+
+  return {
+    observe: async (ctx, machine) => {
+      const status = await observeReboot(ctx, machine, request)
+      if (status.state === 'todo' && !status.interrupts) unfinished.add(machine)
+      return status
+    },
+    run: async (ctx, machine) => {
+      const isNext =
+        unfinished.size > 0 && (await readBootState(ctx, machine, request)) === 'not-rebooted'
+
+      if (isNext) await Promise.all([...unfinished].map((name) => runOnce(ctx, name)))
+
+      await runOnce(ctx, machine)
+    },
+  }
+}

@@ -63,7 +63,7 @@ it('no API server of a new cluster starts with a wrong field in its audit policy
   await lab.ok(['up', file])
 })
 
-it('a drain leaves a pod Pending that has a topology spread constraint, until a machine is added', async () => {
+it('a drain fails only after it has evicted a pod with a topology spread constraint, until a machine is added', async () => {
   await lab.ok(['up', fileWith()])
   const labelSelector = { matchLabels: { shop: 'one' } }
   const topologySpreadConstraints = [
@@ -82,12 +82,10 @@ it('a drain leaves a pod Pending that has a topology spread constraint, until a 
   for (const app of apps) await waitForRollout(app)
 
   const node = await readPodField('cart', 'spec.nodeName')
-  await lab.ok(['machine', 'drain', node, file])
-  await expect
-    .poll(() => readPodField('cart', 'status.conditions[0].message'), waitOptions)
-    .toContain('topology spread')
+  expect((await lab.run(['machine', 'drain', node, file])).err).toMatch(/Q4432.*topology spread/)
 
   await lab.ok(['machine', 'add', 'w-3', '--file', file])
   await waitForRollout('cart')
+  await lab.ok(['machine', 'drain', node, file])
   await lab.ok(['machine', 'uncordon', node, file])
 })

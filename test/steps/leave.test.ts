@@ -93,6 +93,17 @@ it('removes the node of a machine after its pods have moved', async () => {
   expect(createdNodes).toEqual([])
 })
 
+it('keeps and uncordons a machine whose application does not start elsewhere, also in a second run', async () => {
+  api.workloads.get('db').startS = 9000
+
+  for (let run = 0; run < 2; run++) {
+    await expect(leave(['10.0.0.31'], '10.0.0.31')).rejects.toMatchObject({
+      problem: { code: 'Q4432' },
+    })
+    expect(api.nodes.get('w-1').spec.unschedulable).toBeUndefined()
+  }
+})
+
 it('keeps the labels, annotations and taints of users for the next host of a machine, but nothing that describes the previous one', async () => {
   const toManagedFields = (keys: readonly string[]) =>
     Object.fromEntries(keys.map((key) => [`f:${key}`, {}]))

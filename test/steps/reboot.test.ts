@@ -110,6 +110,28 @@ it('fails, also in a second run, and keeps the node cordoned if its Services do 
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], true])
 })
 
+it('reboots no other machine while an application is down, also in a second run', async () => {
+  model.run('web', { replicas: 1, kind: 'ReplicaSet', startS: 500 }, ['w-1'])
+  const failure = { problem: { code: problemCodes['applications-not-ready'], machine: 'w-1' } }
+  await expect(reboot('w-1')).rejects.toMatchObject(failure)
+
+  const work = buildRebootWork({ before: { 'w-1': 'first', 'w-2': 'first' }, powerOn })
+  await work.observe(context(), 'w-1')
+  await expect(work.run(context(), 'w-2')).rejects.toMatchObject(failure)
+  expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], false])
+
+  expect(await reboot('w-1')).toBe('its applications were not ready again yet')
+  expect(await reboot('w-1')).toBe('done')
+})
+
+it('fails if the pod of a DaemonSet does not return', async () => {
+  model.run('ingress', { replicas: 2, kind: 'DaemonSet' }, ['w-1', 'w-2'])
+
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { data: { reason: 'DaemonSet default/ingress has 0 of 1 pods ready' } },
+  })
+})
+
 it('says until when it waits for the machine', async () => {
   const notes = []
 

@@ -75,7 +75,7 @@ the pod subnet. Nothing was changed.`,
       'find the cause: quorate kubectl describe pod -n NAMESPACE NAME. When the pods are Ready, run the same command again',
     explain: `Before Kubernetes 1.35, a kubelet restart makes pods with probes not ready until their
 next probe. The takeover waits for them, so that an application does not lose replicas on several
-nodes at once. The next run continues with the next node, and does not wait for these pods.`,
+nodes at once. The next run waits for them again. With --accept-loss, it then continues anyway.`,
     exit: 1,
   },
   'Q8622 test-objects-rejected': {

@@ -58,7 +58,11 @@ reboot.target can be masked. The node accepts pods again, and quorate reboots no
 running pod also keeps its copy of a ConfigMap or Secret that was deleted. So an application can run
 for months although its pods cannot be created again, and the next eviction takes it down.
 
-quorate creates such a pod in a server-side dry run, which stores nothing. To see the limits of a
+The last ready replica also needs its images on the nodes that it may move to. Before the eviction,
+a test pod pulls them there, and does not run them. A plan or dry run only says where that is
+necessary. To supply an image: quorate image load
+
+quorate creates the new pod in a server-side dry run, which stores nothing. To see the limits of a
 namespace:
   kubectl get namespace NAMESPACE --show-labels
   kubectl -n NAMESPACE get resourcequotas,limitranges`,
@@ -76,6 +80,45 @@ of the webhook, so it would never return.
 
 To find the webhook:
   kubectl get mutatingwebhookconfigurations,validatingwebhookconfigurations`,
+    exit: 1,
+  },
+  'Q4428 pod-budget-not-met': {
+    title: 'Disruption budget with too few ready pods',
+    message:
+      'pod {pod} cannot be moved: its disruption budget {budget} needs more ready pods, but {reason}',
+    remedy:
+      'get these pods ready, or relax the budget (kubectl -n {namespace} edit pdb {budget}); then run the same command again',
+    explain: `While a PodDisruptionBudget has too few ready pods, Kubernetes evicts none of its running
+pods. With unhealthyPodEvictionPolicy: AlwaysAllow, it evicts those that are not ready.
+
+quorate waits for a pod that is starting, but not for one that is stuck or overdue. With
+--accept-loss, a reboot or an upgrade leaves the pods of the budget on their node.`,
+    exit: 1,
+  },
+  'Q4432 applications-not-ready': {
+    title: 'Applications not ready again',
+    message: 'an application that was ready before is not ready again: {reason}',
+    remedy:
+      'correct this cause and run the same command again, or add --accept-loss to continue without the application',
+    explain: `After a drain or a reboot, each application of the node must have as many ready pods as
+before. So must an application whose pod was preempted to make room. The command has stopped before
+the next machine, and has removed its cordon.
+
+The next run waits for the same applications, unless you have changed, scaled down or deleted them.
+The annotation quorate.dev/applications of the node lists them.`,
+    exit: 1,
+  },
+  'Q4438 applications-still-starting': {
+    title: 'Applications still starting',
+    message: 'an application is still starting: {reason}',
+    remedy: 'run the same command again to continue waiting',
+    explain: `quorate gives a running pod three minutes, plus the time of its startupProbe and the
+initial delays of its probes, or its Deployment's progressDeadlineSeconds if that is longer. Image
+pulls and init containers get 30 minutes. The command has stopped before the next machine, and has
+rolled back no setting.
+
+To have quorate wait longer, give the application a startupProbe. With --accept-loss, it does not
+wait for applications.`,
     exit: 1,
   },
 } satisfies CodeEntries

@@ -5,12 +5,9 @@ import { describeError } from '../../base/describe-error.js'
 import { queryApiServer } from '../../drain/access.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { observeStartup } from '../../observe/startup.js'
+import { type Application, listNodeApplications } from '../applications/baseline.js'
 import type { StepContext } from '../context.js'
-import {
-  type Application,
-  findApplicationRegressions,
-  listNodeApplications,
-} from './applications.js'
+import { findApplicationRegressions } from './applications.js'
 import { findNewPodRegressions, measureNewPods } from './new-pods.js'
 import { findPullRegressions } from './pulls.js'
 import { warnUntested } from './testability.js'

@@ -15,6 +15,7 @@ import { readUnitLog, rollBackUnitFiles } from '../notify-units.js'
 import { isPullFile, removePullFiles } from '../pull-settings.js'
 import { stampPath } from '../stamp.js'
 import { kubeletFiles, unfinishedRestartStamp } from '../static-pods/files.js'
+import { warnIfStarting } from './applications.js'
 import { inconclusiveKeys } from './new-pods.js'
 import { clearSmokeTest } from './pending.js'
 import type { SmokeTestRecord } from './record.js'
@@ -161,7 +162,9 @@ export const rollBackAndFail = async (
   const failures =
     unitFailures.length > 0
       ? unitFailures
-      : await findNodeRegressions(ctx, machine, { ...baseline, unreached })
+      : await findNodeRegressions(ctx, machine, { ...baseline, unreached }).catch(
+          warnIfStarting(ctx),
+        )
 
   const data = { unit, reason, log, files }
   if (failures.length === 0) throw problemError('configuration-taken-back', data, { machine })

@@ -14,6 +14,8 @@ interface Workload {
    * tolerations.
    */
   spec?: Pod['spec']
+  /** Fields of the status of its pods while they are not ready. */
+  unreadyStatus?: object
 }
 
 /**
@@ -29,6 +31,7 @@ export class ModelCluster {
   readonly attachments: KubernetesObject[] = []
   readonly volumes: KubernetesObject[] = []
   readonly claims: KubernetesObject[] = []
+  readonly preemptions: object[] = []
   readonly workloads = new Map<string, Workload>()
   /** Returns an error response to an eviction before budgets are checked, or undefined. */
   reject: () => { status: number; body: string } | undefined = () => undefined
@@ -134,6 +137,7 @@ export class ModelCluster {
     status: {
       phase: 'Running',
       conditions: [{ type: 'Ready', status: this.#isReady(pod) ? 'True' : 'False' }],
+      ...(this.#isReady(pod) ? {} : this.workloads.get(pod.metadata.labels.app)?.unreadyStatus),
     },
   })
 
@@ -234,6 +238,7 @@ export class ModelCluster {
   #controller(path: string): unknown {
     const app = path.split('/').at(-1) ?? ''
     return {
+      metadata: { name: app },
       spec: { replicas: this.workloads.get(app)?.replicas },
       status: { readyReplicas: this.countReadyPods(app) },
     }
@@ -248,6 +253,8 @@ export class ModelCluster {
     const lists: Record<string, () => KubernetesObject[]> = {
       '/api/v1/nodes': () => [...this.nodes.values()],
       '/api/v1/pods': () => [...this.pods.values()].map(this.#toApiPod),
+      '/api/v1/namespaces/default/pods': () => [...this.pods.values()].map(this.#toApiPod),
+      '/api/v1/events': () => this.preemptions,
       '/api/v1/persistentvolumes': () => this.volumes,
       '/api/v1/persistentvolumeclaims': () => this.claims,
       '/apis/policy/v1/poddisruptionbudgets': () =>
@@ -259,9 +266,12 @@ export class ModelCluster {
       endpoint: 'model',
       find,
       get: find,
-      list: async (path: string, { fieldSelector = '' } = {}) => {
+      list: async (path: string, { fieldSelector = '', labelSelector = '' } = {}) => {
         const node = /^spec.nodeName=(.*)$/.exec(fieldSelector)?.[1]
-        const items = lists[path]?.() ?? []
+        const [key, value] = labelSelector.split('=')
+        const items = (lists[path]?.() ?? []).filter(
+          (item) => !key || item.metadata.labels?.[key] === value,
+        )
         return {
           metadata: {},
           items: node ? items.filter((item) => (item as Pod).spec?.nodeName === node) : items,

@@ -235,6 +235,8 @@ describe.skipIf(!etcdPath || !serverPath)(
           metadata: { name: 'default', namespace: 'default' },
         })
 
+        await server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-1' } })
+
         const containers = [
           {
             name: 'web',
@@ -301,7 +303,10 @@ describe.skipIf(!etcdPath || !serverPath)(
         await expect(
           measureWait({ 0: () => reportReady('web', 'False'), 1: () => renewLease(1) }),
         ).rejects.toMatchObject({
-          problem: { code: 'Q8621', data: { pods: 'default/web' } },
+          problem: {
+            code: 'Q8621',
+            data: { pods: expect.stringMatching(/^Pod default\/web has 0 of 1 [^;]+$/) },
+          },
         })
       })
     })

@@ -4,10 +4,11 @@ import { problemCodes } from '../../../src/model/problem-codes.js'
 import { findTestPodRejection } from '../../../src/observe/restrictions.js'
 import { probeNamespace } from '../../../src/render/probe.js'
 import { kubeletConfigPath } from '../../../src/render/worker-kubelet.js'
+import { listNodeApplications } from '../../../src/steps/applications/baseline.js'
 import {
-  describeDegradedApplications,
-  listNodeApplications,
-} from '../../../src/steps/smoke-test/applications.js'
+  describeDegradation,
+  findDegradedApplications,
+} from '../../../src/steps/applications/degraded.js'
 import {
   withConfigSmokeTest,
   withoutSmokeTest,
@@ -96,6 +97,9 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       return { path, startOn, here: await startOn(name), elsewhere: await startOn('other') }
     }
 
+    const describeDegradedApplications = async (client, node, baseline) =>
+      (await findDegradedApplications(client, node, baseline)).map(describeDegradation)
+
     const resolutions = {
       replaced: ({ startOn }) => startOn('other'),
       scaled: ({ path }) => server.client.patch(path, { spec: { replicas: 1 } }),
@@ -124,9 +128,9 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       expect(await describeDegradedApplications(client, name, before)).toEqual([])
     })
 
-    it('does not count if it was rolling out', async () => {
+    it('needs only one ready pod if it was rolling out', async () => {
       await createApplication('rolling', { updatedReplicas: 1 })
-      expect(await listNodeApplications(server.client, 'rolling')).toEqual([])
+      expect(await listNodeApplications(server.client, 'rolling')).toMatchObject([{ ready: 1 }])
     })
   })
 

@@ -5,7 +5,24 @@ import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../../drain/access.js'
+import {
+  isLongRunning,
+  isPodTerminating,
+  listContainers,
+  listPodsOnNode,
+  type Pod,
+  podName,
+} from '../../../drain/pods.js'
 import { problemError } from '../../../model/problem.js'
+import {
+  applicationsPendingReason,
+  recordApplications,
+  requireApplications,
+} from '../../../steps/applications/guard.js'
+import {
+  readApplicationRecord,
+  writeApplicationRecord,
+} from '../../../steps/applications/record.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 
@@ -16,28 +33,8 @@ const reportMs = 10_000
 const leaseTimeoutMs = 15_000
 const longestProbeMs = 120_000
 
-interface Container {
-  readinessProbe?: { periodSeconds?: number }
-  startupProbe?: { periodSeconds?: number }
-}
-
-interface Pod {
-  metadata: {
-    uid: string
-    name: string
-    namespace: string
-    deletionTimestamp?: string
-    annotations?: Record<string, string>
-  }
-  spec: { containers: Container[]; initContainers?: Container[] }
-  status?: {
-    phase?: string
-    conditions?: { type: string; status: string; lastTransitionTime?: string }[]
-  }
-}
-
 /** The Ready pods of a node by uid, each with the time at which it became so. */
-type ReadyPods = ReadonlyMap<string, string>
+type ReadyPods = ReadonlyMap<string | undefined, string>
 
 const readySince = ({ status }: Pod): string | undefined => {
   const ready = status?.conditions?.find(
@@ -46,14 +43,8 @@ const readySince = ({ status }: Pod): string | undefined => {
   return ready && (ready.lastTransitionTime ?? '')
 }
 
-/** Omits terminating pods, and static pods, which have their own checks. */
 const listRunningPods = async (client: NodeClient, node: string): Promise<Pod[]> =>
-  (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items.filter(
-    ({ metadata, status }) =>
-      !metadata.deletionTimestamp &&
-      !metadata.annotations?.['kubernetes.io/config.mirror'] &&
-      status?.phase === 'Running',
-  )
+  (await listPodsOnNode(client, node)).filter((pod) => isLongRunning(pod) && !isPodTerminating(pod))
 
 /** Empty if the API is down, because the restart may be what repairs it. */
 const listReadyPods = async (access: ApiAccess, node: string): Promise<ReadyPods> => {
@@ -76,8 +67,8 @@ const listReadyPods = async (access: ApiAccess, node: string): Promise<ReadyPods
  * The longest time that a restarted kubelet needs to probe a pod: it begins each probe at a random
  * time in its period (prober/worker.go).
  */
-const probedAfterMs = ({ spec }: Pod): number => {
-  const probes = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => [
+const probedAfterMs = (pod: Pod): number => {
+  const probes = listContainers(pod).flatMap((container) => [
     container.readinessProbe ?? [],
     container.startupProbe ?? [],
   ])
@@ -91,15 +82,15 @@ const isEndpointUp = async ({ endpoint }: Pick<StepContext, 'endpoint'>): Promis
   (await endpoint.version({ deadlineMs: 3000 }).catch(fallBackTo(undefined))) !== undefined
 
 /**
- * Waits until the previously Ready pods are Ready again. A pod status may be left over from the
- * previous kubelet, so it is trusted only if the pod has become Ready anew, or if the kubelet has
- * renewed its lease and has had the time to probe the pod.
+ * Waits until no pod is Ready only by a status from the previous kubelet: it has changed, or the
+ * kubelet has renewed its lease and has had the time to probe the pod. Returns false if the kubelet
+ * cannot report yet.
  */
-const waitForPods = async (
+const waitForFreshStatus = async (
   access: ApiAccess & Pick<StepContext, 'endpoint' | 'emit'>,
   node: string,
   readyBefore: ReadyPods,
-): Promise<void> => {
+): Promise<boolean> => {
   const { signal, clock = realClock } = access
   const leasePath = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
 
@@ -115,17 +106,11 @@ const waitForPods = async (
   let leaseRenewedAtMs: number | undefined
   let pendingPods: Pod[] = []
 
-  const isReadyAgain = (pod: Pod): boolean => {
-    const since = readySince(pod)
-    if (since === undefined) return false
+  const hasFreshStatus = (pod: Pod): boolean =>
+    readySince(pod) !== readyBefore.get(pod.metadata.uid) ||
+    (leaseRenewedAtMs !== undefined && clock.nowMs() - leaseRenewedAtMs >= probedAfterMs(pod))
 
-    return (
-      since !== readyBefore.get(pod.metadata.uid) ||
-      (leaseRenewedAtMs !== undefined && clock.nowMs() - leaseRenewedAtMs >= probedAfterMs(pod))
-    )
-  }
-
-  const pollPods = async (): Promise<true | undefined> => {
+  const pollPods = async (): Promise<boolean | undefined> => {
     if (leaseRenewedAtMs === undefined && (await readRenewTime()) !== initialRenewTime) {
       leaseRenewedAtMs = clock.nowMs()
     }
@@ -143,32 +128,50 @@ const waitForPods = async (
         machine: node,
       })
 
-      return true
+      return false
     }
 
     const runningPods = await queryApiServer(access, (client) => listRunningPods(client, node))
     pendingPods = runningPods.filter(
-      (pod) => readyBefore.has(pod.metadata.uid) && !isReadyAgain(pod),
+      (pod) => readyBefore.has(pod.metadata.uid) && !hasFreshStatus(pod),
     )
     return pendingPods.length === 0 || undefined
   }
 
-  await until({ everyMs: 1000, withinMs: timeoutMs, signal, clock }, pollPods, () => {
-    const pods = pendingPods
-      .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`)
-      .join(', ')
-    throw problemError(
-      'pods-not-ready-again',
-      { node, pods, seconds: timeoutMs / 1000 },
-      { machine: node },
-    )
+  const listPending = (): string => pendingPods.map(podName).join(', ')
+  const waitsFor = (): string => `the kubelet of ${node} to report on ${listPending()}`
+
+  return until({ waitsFor, everyMs: 1000, withinMs: timeoutMs, signal, clock }, pollPods, () => {
+    const data = { node, pods: listPending(), seconds: timeoutMs / 1000 }
+    throw problemError('pods-not-ready-again', data, { machine: node })
   })
+}
+
+const hasRecord = async (ctx: StepContext, node: string): Promise<boolean> =>
+  (await ctx.api(2000)) !== undefined && (await readApplicationRecord(ctx, node)) !== undefined
+
+const waitForPods = async (
+  ctx: StepContext & Pick<ApiAccess, 'clock'>,
+  node: string,
+  readyBefore: ReadyPods,
+): Promise<void> => {
+  const { clock = realClock } = ctx
+  const startedMs = clock.nowMs()
+
+  const buildError = (pods: string): Error => {
+    const seconds = Math.round((clock.nowMs() - startedMs) / 1000)
+    return problemError('pods-not-ready-again', { node, pods, seconds }, { machine: node })
+  }
+
+  const hasReported = await waitForFreshStatus(ctx, node, readyBefore)
+  if (hasReported) await requireApplications(ctx, node, { waitsForAll: true, buildError })
+  else await writeApplicationRecord(ctx, node, [])
 }
 
 /**
  * Returns a wrapper and a step. The wrapper records the Ready pods before a step restarts the
  * kubelet on one of the `nodes`. The step waits until they are Ready again, and throws
- * pods-not-ready-again after five minutes.
+ * pods-not-ready-again or applications-still-starting.
  */
 export const readyPodsWork = (
   nodes: readonly string[],
@@ -179,16 +182,23 @@ export const readyPodsWork = (
       observe: restart.observe,
       run: async (ctx, machine) => {
         if (nodes.includes(machine) && !readyPodsByNode.has(machine)) {
-          readyPodsByNode.set(machine, await listReadyPods(ctx, machine))
+          const readyPods = await listReadyPods(ctx, machine)
+          if (readyPods.size > 0) await recordApplications(ctx, machine)
+          readyPodsByNode.set(machine, readyPods)
         }
         await restart.run(ctx, machine)
       },
     }),
     waitUntilReadyAgain: {
-      observe: async (_, machine) =>
-        readyPodsByNode.get(machine)?.size
-          ? { state: 'todo', reason: 'its kubelet has restarted' }
-          : { state: 'done' },
+      observe: async (ctx, machine) => {
+        if (readyPodsByNode.get(machine)?.size) {
+          return { state: 'todo', reason: 'its kubelet has restarted' }
+        }
+        if (!(await hasRecord(ctx, machine))) return { state: 'done' }
+
+        // The interruption makes the next node wait.
+        return { state: 'todo', reason: applicationsPendingReason, interrupts: ['kubelet'] }
+      },
       run: async (ctx, machine) => {
         await waitForPods(ctx, machine, readyPodsByNode.get(machine) ?? new Map())
         readyPodsByNode.delete(machine)

@@ -1,0 +1,58 @@
+// Follows the evictions that a running drain is refused.
+
+import { realClock } from '../base/clock.js'
+import { ProblemError } from '../model/problem.js'
+import type { ApiAccess } from './access.js'
+import {
+  type BlockedEviction,
+  findBlockedEvictions,
+  isBlockedForGood,
+  isOverdue,
+  toEvictionProblem,
+} from './blocked-evictions.js'
+import { getEvictedApplications } from './paced-eviction.js'
+import { getApplicationName, type Pod } from './pods.js'
+import { type PodFailure, trackStuckPods } from './stuck-pods.js'
+import { readWorkloads } from './workloads.js'
+
+/** Each look lists all pods of the cluster. */
+const intervalMs = 2000
+
+/**
+ * Creates a function that explains why pods were not evicted. It throws pod-budget-not-met or
+ * pod-not-recreated once waiting cannot help.
+ */
+export const watchRefusedEvictions = (
+  access: ApiAccess,
+  node: string,
+  stranded: ReadonlySet<string>,
+): ((refusedPods: readonly Pod[]) => Promise<BlockedEviction[]>) => {
+  const clock = access.clock ?? realClock
+  const findStuck = trackStuckPods(clock)
+  let evictions: BlockedEviction[] = []
+  let nextLookMs = 0
+
+  return async (refusedPods) => {
+    if (refusedPods.length === 0) return []
+    if (clock.nowMs() < nextLookMs) return evictions
+
+    const workloads = await readWorkloads(access)
+    nextLookMs = clock.nowMs() + intervalMs
+    evictions = findBlockedEvictions(workloads, refusedPods, stranded)
+
+    const stuck = findStuck(evictions.flatMap(({ failures }) => failures))
+    const otherNodes = workloads.nodes.filter(({ metadata }) => metadata.name !== node)
+
+    for (const eviction of evictions) {
+      const isMoving = getEvictedApplications(access).has(getApplicationName(eviction.pod))
+      const isStuck = (failure: PodFailure): boolean =>
+        stuck.includes(failure) || (!isMoving && isOverdue(failure, eviction))
+
+      if (isBlockedForGood(eviction, otherNodes, isStuck)) {
+        throw new ProblemError(toEvictionProblem(eviction))
+      }
+    }
+
+    return evictions
+  }
+}

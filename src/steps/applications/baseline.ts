@@ -1,0 +1,151 @@
+// Lists the applications that work before a node is disrupted. An application is the controller of
+// a pod, of any kind, or a pod without one.
+
+import { groupBy } from '../../base/group-by.js'
+import { sha256 } from '../../base/sha256.js'
+import { discardError } from '../../base/trace.js'
+import { isTransient } from '../../client/kubernetes-error.js'
+import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { NodeClient } from '../../drain/access.js'
+import {
+  getApplicationName,
+  getApplicationRef,
+  isFinished,
+  isLongRunning,
+  isMovable,
+  isPodTerminating,
+  isServing,
+  isStandalone,
+  listPodsOnNode,
+  type Pod,
+} from '../../drain/pods.js'
+import { probeNamespace } from '../../render/probe.js'
+
+type StatusCounter =
+  | 'observedGeneration'
+  | 'updatedReplicas'
+  | 'updatedNumberScheduled'
+  | 'desiredNumberScheduled'
+
+export interface Workload extends KubernetesObject {
+  spec?: { replicas?: number; progressDeadlineSeconds?: number; template?: Pod }
+  status?: Partial<Record<StatusCounter, number>>
+}
+
+/** An application that the disruption of a node can affect. Stored as JSON. */
+export interface Application {
+  /** `Kind namespace/name`. */
+  name: string
+  /** The API path of the workload. Absent if the API does not serve its kind. */
+  path?: string | undefined
+  /** The digest of its pod template. */
+  template?: string | undefined
+  /** The number of ready pods on the node. */
+  readyHere: number
+  /** The number of ready pods in the cluster. */
+  ready: number
+  /** The number of pods in the cluster that are not ready. */
+  unready?: number
+  /** The UIDs of its pods on other nodes that a pod of this node could preempt. */
+  preemptible?: string[]
+}
+
+/** Where an operator keeps its template and its size is unknown, so its whole spec counts. */
+export const hashPodTemplate = ({ spec = {} }: Workload): string =>
+  sha256(JSON.stringify(spec.template ?? spec))
+
+export const listNamespacePods = async (client: NodeClient, namespace: string): Promise<Pod[]> =>
+  (await client.list<Pod>(`/api/v1/namespaces/${namespace}/pods`)).items
+
+const isRollingOut = ({ apiVersion, kind, metadata, spec, status = {} }: Workload): boolean => {
+  if (apiVersion !== 'apps/v1' || kind === 'ReplicaSet') return false
+
+  const { observedGeneration = 0, updatedReplicas, updatedNumberScheduled = 0 } = status
+  const desired = spec?.replicas ?? status.desiredNumberScheduled ?? 0
+  const updated = updatedReplicas ?? updatedNumberScheduled
+
+  return observedGeneration < Number(metadata.generation) || updated < desired
+}
+
+const isTestPod = (pod: Pod): boolean =>
+  isStandalone(pod) && pod.metadata.namespace === probeNamespace
+
+const isWorking = (pod: Pod): boolean => isServing(pod) && isLongRunning(pod) && !isTestPod(pod)
+
+const getPriority = ({ spec }: Pod): number => spec?.priority ?? 0
+
+/**
+ * An operator's API or conversion webhook may be down, even because of this change. Its pods still
+ * show whether the application works.
+ */
+export const ignoreOperatorError =
+  (isBuiltIn: boolean) =>
+  (error: unknown): undefined => {
+    if (isBuiltIn && isTransient(error)) throw error
+    return discardError(error)
+  }
+
+const describeApplication = async (
+  client: NodeClient,
+  node: string,
+  pod: Pod,
+  replicas: readonly Pod[],
+): Promise<Application> => {
+  const readyPods = replicas.filter(isWorking)
+  const readyHere = readyPods.filter(({ spec }) => spec?.nodeName === node).length
+  const unreadyPods = replicas.filter(
+    (replica) => !isServing(replica) && !isPodTerminating(replica) && !isFinished(replica),
+  )
+
+  const reference = getApplicationRef(pod)
+  const onError = ignoreOperatorError(['apps/v1', 'v1'].includes(reference.apiVersion))
+  const path = await client.getObjectPath(reference).catch(onError)
+  const workload =
+    path && readyHere > 0 ? await client.find<Workload>(path).catch(onError) : undefined
+
+  return {
+    name: getApplicationName(pod),
+    path,
+    template: workload && hashPodTemplate(workload),
+    readyHere,
+    // A rollout loses pods for its own reasons, but keeps the application available.
+    ready: workload && isRollingOut(workload) ? 1 : readyPods.length,
+    unready: unreadyPods.length,
+  }
+}
+
+const listNeighbours = async (client: NodeClient, pods: readonly Pod[]): Promise<Pod[]> => {
+  const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace ?? 'default'))
+  const lists = await Promise.all([...namespaces].map((name) => listNamespacePods(client, name)))
+  return lists.flat()
+}
+
+/** The applications with ready pods on a node, followed by those that its pods could preempt. */
+export const listNodeApplications = async (
+  client: NodeClient,
+  node: string,
+): Promise<Application[]> => {
+  const nodePods = await listPodsOnNode(client, node)
+  const topPriority = Math.max(0, ...nodePods.filter(isMovable).map(getPriority))
+  const pods =
+    topPriority > 0
+      ? (await client.list<Pod>('/api/v1/pods')).items
+      : await listNeighbours(client, nodePods)
+
+  const isHere = ({ spec }: Pod): boolean => spec?.nodeName === node
+  // A negative priority marks a pod that is meant to give way.
+  const isPreemptible = (pod: Pod): boolean =>
+    !isHere(pod) && getPriority(pod) >= 0 && getPriority(pod) < topPriority
+
+  const applications: Application[] = []
+  for (const replicas of groupBy(pods, getApplicationName).values()) {
+    const readyPods = replicas.filter(isWorking)
+    const pod = readyPods.find(isHere) ?? readyPods.find(isPreemptible)
+    if (!pod) continue
+
+    const preemptible = readyPods.filter(isPreemptible).map(({ metadata }) => metadata.uid ?? '')
+    applications.push({ ...(await describeApplication(client, node, pod, replicas)), preemptible })
+  }
+
+  return applications.sort((a, b) => b.readyHere - a.readyHere)
+}

@@ -1,0 +1,120 @@
+// A step calls `recordApplications` before it disrupts a node, and `requireApplications` after it.
+
+import { type ApiAccess, queryApiServer } from '../../drain/access.js'
+import type { Node } from '../../drain/cordon.js'
+import { problemError } from '../../model/problem.js'
+import type { StepContext } from '../context.js'
+import { type Application, listNodeApplications } from './baseline.js'
+import { type Degradation, findDegradedApplications, isDaemonSet } from './degraded.js'
+import { getApplicationRecord, readApplicationRecord, writeApplicationRecord } from './record.js'
+import {
+  buildStartingError,
+  describeDegradations,
+  type RecoveryOptions,
+  waitForApplications,
+} from './recovery.js'
+
+type Context = ApiAccess & Pick<StepContext, 'emit' | 'acceptLoss'>
+
+export const applicationsPendingReason = 'its applications were not ready again yet'
+
+/** The baselines of this command by node. In a large cluster, the record has only a part. */
+const baselinesByContext = new WeakMap<Context, Map<string, Application[]>>()
+
+const getBaselines = (ctx: Context): Map<string, Application[]> => {
+  const baselines = baselinesByContext.get(ctx) ?? new Map<string, Application[]>()
+  baselinesByContext.set(ctx, baselines)
+  return baselines
+}
+
+const warn = (ctx: Context, machine: string, topic: string, degraded: Degradation[]): void => {
+  if (degraded.length === 0) return
+
+  const text = `${topic}: ${describeDegradations(degraded)}`
+  ctx.emit({ type: 'note', level: 'warning', text, machine })
+}
+
+const compare = (ctx: Context, node: string, baseline: Application[]): Promise<Degradation[]> =>
+  queryApiServer(ctx, (client) => findDegradedApplications(client, node, baseline))
+
+/** A victim stays one after the event of its preemption has expired. */
+const toPendingApplication = ({ application, wasPreempted }: Degradation): Application =>
+  wasPreempted ? { ...application, readyHere: 0, preemptible: [] } : application
+
+/** Names what earlier commands have left degraded. Returns what `name` still has to wait for. */
+const reviewEarlierRecords = async (ctx: Context, name: string): Promise<Application[]> => {
+  const { items } = await queryApiServer(ctx, (client) => client.list<Node>('/api/v1/nodes'))
+  let pending: Application[] = []
+
+  for (const node of items) {
+    const nodeName = node.metadata.name
+    const record = getApplicationRecord(node)
+    if (!record || (nodeName !== name && getBaselines(ctx).has(nodeName))) continue
+
+    const degraded = await compare(ctx, nodeName, record.applications)
+    warn(ctx, nodeName, 'since an earlier command', degraded)
+
+    if (record.isExpired) await writeApplicationRecord(ctx, nodeName, [])
+    else if (nodeName === name) pending = degraded.map(toPendingApplication)
+  }
+
+  return pending
+}
+
+/** Records which applications work, and keeps those that an earlier run has left degraded. */
+export const recordApplications = async (ctx: Context, node: string): Promise<void> => {
+  const [pending, current] = await Promise.all([
+    reviewEarlierRecords(ctx, node),
+    queryApiServer(ctx, (client) => listNodeApplications(client, node)),
+  ])
+  const others = current.filter(({ name }) => !pending.some((other) => other.name === name))
+  const baseline = [...pending, ...others]
+
+  getBaselines(ctx).set(node, baseline)
+  await writeApplicationRecord(ctx, node, baseline)
+}
+
+const resumeRecord = async (ctx: Context, node: string): Promise<Application[] | undefined> => {
+  const record = await readApplicationRecord(ctx, node)
+  return record?.isExpired ? reviewEarlierRecords(ctx, node) : record?.applications
+}
+
+export interface RequireOptions extends RecoveryOptions {
+  /** Waits for all applications even if the user accepts losses. */
+  waitsForAll?: boolean
+  /** Builds the error to throw instead of applications-not-ready. */
+  buildError?: (reason: string) => Error
+}
+
+/**
+ * Waits until the recorded applications are ready again. Otherwise throws applications-not-ready
+ * or applications-still-starting, and the next run waits for them again. If the user accepts
+ * losses, it waits only for DaemonSets, which the pods of the next node may need, and only warns.
+ */
+export const requireApplications = async (
+  ctx: Context,
+  node: string,
+  { waitsForAll, buildError, ...options }: RequireOptions = {},
+): Promise<void> => {
+  const recorded = getBaselines(ctx).get(node) ?? (await resumeRecord(ctx, node))
+  if (!recorded) return
+
+  const awaited = ctx.acceptLoss && !waitsForAll ? recorded.filter(isDaemonSet) : recorded
+  const recovery = await waitForApplications(ctx, node, awaited, options)
+
+  if (ctx.acceptLoss) {
+    warn(ctx, node, 'not waiting, because losses are accepted', await compare(ctx, node, recorded))
+  } else if (recovery.outcome === 'ready') {
+    warn(ctx, node, 'until another node fits', recovery.degraded)
+  } else {
+    await writeApplicationRecord(ctx, node, recovery.degraded.map(toPendingApplication))
+    if (recovery.outcome === 'starting') throw buildStartingError(node, recovery)
+
+    const reason = describeDegradations(recovery.degraded)
+    throw (
+      buildError?.(reason) ?? problemError('applications-not-ready', { reason }, { machine: node })
+    )
+  }
+
+  await writeApplicationRecord(ctx, node, [])
+}

@@ -1,0 +1,188 @@
+// Before the last ready replicas of an application are evicted, tests whether the nodes that they
+// may move to have their images, or can pull them.
+
+import { mapWithConcurrency } from '../../base/concurrency.js'
+import { groupBy } from '../../base/group-by.js'
+import { type Memo, memo } from '../../base/memo.js'
+import { discardError } from '../../base/trace.js'
+import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import { type NodeClient, queryApiServer } from '../../drain/access.js'
+import type { Node } from '../../drain/cordon.js'
+import type { MovingReplica } from '../../drain/losses.js'
+import {
+  type Container,
+  getApplicationName,
+  getApplicationRef,
+  listContainers,
+  type Pod,
+  podName,
+} from '../../drain/pods.js'
+import { normalizeImageName } from '../../image/reference.js'
+import type { Loss } from '../../model/plan.js'
+import { problem } from '../../model/problem.js'
+import { hasCurrentTemplate } from '../../observe/pod-failures.js'
+import type { StepContext } from '../context.js'
+import {
+  deletePullPods,
+  describeUntested,
+  findAdmittedManifest,
+  type PullTest,
+  runPullTest,
+} from './pull-pod.js'
+
+/** For each architecture. Pulling an image to every node of a large cluster would fill its disks. */
+const maxPullsPerPod = 3
+const parallelTests = 8
+
+type ImageLister = Memo<Set<string> | undefined>
+
+export interface ImageReview {
+  losses: Loss[]
+  /** What only a pull can show. */
+  tests: PullTest[]
+}
+
+/** Asks containerd, because a Node lists only its 50 largest images, and late. */
+const createImageLister = ({ fleet }: StepContext): ImageLister =>
+  memo(async (node) => {
+    const command =
+      'PATH=/usr/local/bin:$PATH ctr --timeout 5s --connect-timeout 1s --namespace k8s.io images ls -q'
+
+    try {
+      const { stdout } = await fleet.machine(node).sh(command, { timeoutMs: 10_000 })
+      return new Set(stdout.split('\n'))
+    } catch (error) {
+      return discardError(error)
+    }
+  })
+
+interface SharedState {
+  /** A plan assesses all nodes, and lists the images of each only once. */
+  listImages: ImageLister
+  cleanUp?: Promise<void>
+}
+
+const statesByContext = new WeakMap<StepContext, SharedState>()
+
+const getSharedState = (ctx: StepContext): SharedState => {
+  const state = statesByContext.get(ctx) ?? { listImages: createImageLister(ctx) }
+  statesByContext.set(ctx, state)
+  return state
+}
+
+interface StatefulSet extends KubernetesObject {
+  spec: { template?: Pod; updateStrategy?: { type?: string } }
+}
+
+/** With the OnDelete strategy, an eviction also updates the pod of a StatefulSet. */
+const listNextContainers = async (client: NodeClient, pod: Pod): Promise<Container[]> => {
+  const owner = getApplicationRef(pod)
+  if (owner.apiVersion !== 'apps/v1' || owner.kind !== 'StatefulSet') return listContainers(pod)
+
+  const set = await client.find<StatefulSet>(await client.getObjectPath(owner))
+  const isUpdated = set?.spec.updateStrategy?.type === 'OnDelete' && !hasCurrentTemplate(set, pod)
+  return listContainers(isUpdated ? (set.spec.template ?? pod) : pod)
+}
+
+const toLoss = (pod: Pod, reason: string): Loss => {
+  const application = getApplicationName(pod)
+  const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? '', reason }
+  const location = { machine: pod.spec?.nodeName ?? '' }
+
+  return { loses: 'replica', application, problem: problem('pod-not-recreated', data, location) }
+}
+
+const onePerApplication = (losses: readonly Loss[]): Loss[] => [
+  ...new Map(losses.map((loss) => [loss.application, loss])).values(),
+]
+
+const getArchitecture = ({ metadata }: Node): string | undefined =>
+  metadata.labels?.['kubernetes.io/arch']
+
+const reviewReplica = async (
+  ctx: StepContext,
+  { pod, nodes }: MovingReplica,
+  listImages: ImageLister,
+): Promise<ImageReview> => {
+  const allContainers = await queryApiServer(ctx, (client) => listNextContainers(client, pod))
+  const review: ImageReview = { losses: [], tests: [] }
+
+  const findTest = async ({ metadata: { name: node } }: Node): Promise<PullTest[]> => {
+    const images = await listImages(node)
+    const containers = allContainers.filter(
+      ({ image = '', imagePullPolicy }) =>
+        imagePullPolicy === 'Always' || !images?.has(normalizeImageName(image) ?? image),
+    )
+
+    const absent = images && containers.find(({ imagePullPolicy }) => imagePullPolicy === 'Never')
+    if (!absent) return containers.length > 0 ? [{ pod, containers, node }] : []
+
+    const reason = `${node} lacks the image ${absent.image}, and its imagePullPolicy is Never`
+    review.losses.push(toLoss(pod, reason))
+    return []
+  }
+
+  for (const similarNodes of groupBy(nodes, getArchitecture).values()) {
+    const tests = await Promise.all(similarNodes.map(findTest))
+    review.tests.push(...tests.flat().slice(0, maxPullsPerPod))
+  }
+
+  return review
+}
+
+const reviewReplicas = async (
+  ctx: StepContext,
+  replicas: readonly MovingReplica[],
+  listImages: ImageLister,
+): Promise<ImageReview> => {
+  const reviews = await mapWithConcurrency(replicas, parallelTests, (replica) =>
+    reviewReplica(ctx, replica, listImages),
+  )
+
+  return {
+    losses: onePerApplication(reviews.flatMap(({ losses }) => losses)),
+    tests: reviews.flatMap(({ tests }) => tests),
+  }
+}
+
+/** Everything that is known without a pull. Changes nothing. */
+export const reviewImages = async (
+  ctx: StepContext,
+  replicas: readonly MovingReplica[],
+): Promise<ImageReview> => {
+  const { losses, tests } = await reviewReplicas(ctx, replicas, getSharedState(ctx).listImages)
+
+  await mapWithConcurrency(tests, parallelTests, async (test) => {
+    const result = await queryApiServer(ctx, (client) => findAdmittedManifest(client, test))
+    if (typeof result === 'string') losses.push(toLoss(test.pod, describeUntested(test, result)))
+  })
+
+  return { losses: onePerApplication(losses), tests }
+}
+
+/**
+ * Pulls the missing images, and returns the applications that would not start. One that cannot be
+ * tested counts too, unless the user accepts losses.
+ */
+export const findImageLosses = async (
+  ctx: StepContext,
+  replicas: readonly MovingReplica[],
+): Promise<Loss[]> => {
+  const state = getSharedState(ctx)
+  state.cleanUp ??= deletePullPods(ctx)
+  await state.cleanUp
+
+  const { losses, tests } = await reviewReplicas(ctx, replicas, createImageLister(ctx))
+
+  await mapWithConcurrency(tests, parallelTests, async (test) => {
+    if (losses.length > 0 && !ctx.acceptLoss) return
+
+    const result = await runPullTest(ctx, test)
+    if (result.state === 'pulled') return
+
+    if (ctx.acceptLoss) ctx.emit({ type: 'note', level: 'warning', text: result.reason })
+    if (result.state === 'failed' || !ctx.acceptLoss) losses.push(toLoss(test.pod, result.reason))
+  })
+
+  return onePerApplication(losses)
+}
