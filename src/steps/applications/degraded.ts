@@ -40,7 +40,7 @@ export const isDaemonSet = ({ name }: Application): boolean => name.startsWith('
 
 const getNamespace = ({ name }: Application): string => name.split(/[ /]/)[1] ?? ''
 
-const listPreemptedUids = async (client: NodeClient): Promise<Set<string>> => {
+export const listPreemptedUids = async (client: NodeClient): Promise<Set<string>> => {
   const { items } = await client.list<{ involvedObject: { uid: string } }>('/api/v1/events', {
     fieldSelector: 'reason=Preempted',
   })

@@ -5,7 +5,12 @@ import type { Node } from '../../drain/cordon.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
 import { type Application, listNodeApplications } from './baseline.js'
-import { type Degradation, findDegradedApplications, isDaemonSet } from './degraded.js'
+import {
+  type Degradation,
+  findDegradedApplications,
+  isDaemonSet,
+  listPreemptedUids,
+} from './degraded.js'
 import { getApplicationRecord, readApplicationRecord, writeApplicationRecord } from './record.js'
 import {
   buildStartingError,
@@ -74,6 +79,23 @@ export const recordApplications = async (ctx: Context, node: string): Promise<vo
   await writeApplicationRecord(ctx, node, baseline)
 }
 
+/** A preemption interrupts an application even if it recovers. */
+export const warnAboutPreemptions = async (
+  ctx: Context,
+  machine: string,
+  baseline: readonly Application[],
+): Promise<void> => {
+  if (!baseline.some(({ preemptible }) => preemptible?.length)) return
+
+  const uids = await queryApiServer(ctx, listPreemptedUids)
+  const victims = baseline.filter(({ preemptible }) => preemptible?.some((uid) => uids.has(uid)))
+  if (victims.length === 0) return
+
+  const names = victims.map(({ name }) => name).join(', ')
+  const text = `to make room, the scheduler preempted pods on other nodes: ${names}`
+  ctx.emit({ type: 'note', level: 'warning', text, machine })
+}
+
 const resumeRecord = async (ctx: Context, node: string): Promise<Application[] | undefined> => {
   const record = await readApplicationRecord(ctx, node)
   return record?.isExpired ? reviewEarlierRecords(ctx, node) : record?.applications
@@ -101,6 +123,7 @@ export const requireApplications = async (
 
   const awaited = ctx.acceptLoss && !waitsForAll ? recorded.filter(isDaemonSet) : recorded
   const recovery = await waitForApplications(ctx, node, awaited, options)
+  await warnAboutPreemptions(ctx, node, recorded)
 
   if (ctx.acceptLoss) {
     warn(ctx, node, 'not waiting, because losses are accepted', await compare(ctx, node, recorded))

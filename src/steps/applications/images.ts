@@ -17,7 +17,7 @@ import {
   type Pod,
   podName,
 } from '../../drain/pods.js'
-import { normalizeImageName } from '../../image/reference.js'
+import { isDigest, normalizeImageName } from '../../image/reference.js'
 import type { Loss } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'
 import { hasCurrentTemplate } from '../../observe/pod-failures.js'
@@ -30,7 +30,7 @@ import {
   runPullTest,
 } from './pull-pod.js'
 
-/** For each architecture. Pulling an image to every node of a large cluster would fill its disks. */
+/** For each architecture. Pulls to every node of a large cluster would fill its disks. */
 const maxPullsPerPod = 3
 const parallelTests = 8
 
@@ -70,19 +70,28 @@ const getSharedState = (ctx: StepContext): SharedState => {
   return state
 }
 
-interface StatefulSet extends KubernetesObject {
+interface Controller extends KubernetesObject {
   spec: { template?: Pod; updateStrategy?: { type?: string } }
 }
 
-/** With the OnDelete strategy, an eviction also updates the pod of a StatefulSet. */
+/** The containers that another node has to start after the pod's eviction. */
 const listNextContainers = async (client: NodeClient, pod: Pod): Promise<Container[]> => {
   const owner = getApplicationRef(pod)
-  if (owner.apiVersion !== 'apps/v1' || owner.kind !== 'StatefulSet') return listContainers(pod)
+  if (owner.apiVersion !== 'apps/v1') return listContainers(pod)
 
-  const set = await client.find<StatefulSet>(await client.getObjectPath(owner))
-  const isUpdated = set?.spec.updateStrategy?.type === 'OnDelete' && !hasCurrentTemplate(set, pod)
-  return listContainers(isUpdated ? (set.spec.template ?? pod) : pod)
+  const controller = await client.find<Controller>(await client.getObjectPath(owner))
+  const { template, updateStrategy } = controller?.spec ?? {}
+  if (!controller || !template) return listContainers(pod)
+  if (template.spec?.nodeName) return []
+
+  // With this strategy, an eviction also updates the pod of a StatefulSet.
+  const isUpdated = updateStrategy?.type === 'OnDelete' && !hasCurrentTemplate(controller, pod)
+  return listContainers(isUpdated ? template : pod)
 }
+
+/** A container can also name its image by ID. */
+const toStoredName = (image: string): string =>
+  isDigest(image) ? image : (normalizeImageName(image) ?? image)
 
 const toLoss = (pod: Pod, reason: string): Loss => {
   const application = getApplicationName(pod)
@@ -111,7 +120,7 @@ const reviewReplica = async (
     const images = await listImages(node)
     const containers = allContainers.filter(
       ({ image = '', imagePullPolicy }) =>
-        imagePullPolicy === 'Always' || !images?.has(normalizeImageName(image) ?? image),
+        imagePullPolicy === 'Always' || !images?.has(toStoredName(image)),
     )
 
     const absent = images && containers.find(({ imagePullPolicy }) => imagePullPolicy === 'Never')

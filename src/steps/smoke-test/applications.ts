@@ -5,6 +5,7 @@ import { ProblemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import type { Application } from '../applications/baseline.js'
 import { describeDegradation } from '../applications/degraded.js'
+import { warnAboutPreemptions } from '../applications/guard.js'
 import { readApplicationRecord, writeApplicationRecord } from '../applications/record.js'
 import { buildStartingError, type Recovery, waitForApplications } from '../applications/recovery.js'
 import type { StepContext } from '../context.js'
@@ -35,6 +36,8 @@ export const findApplicationRegressions = async (
     await writeApplicationRecord(ctx, machine, starting)
     throw buildStartingError(machine, recovery)
   }
+
+  await warnAboutPreemptions(ctx, machine, applications)
 
   const record = await readApplicationRecord(ctx, machine)
   const names = applications.map(({ name }) => name)

@@ -16,6 +16,7 @@ interface Workload {
   spec?: Pod['spec']
   /** Fields of the status of its pods while they are not ready. */
   unreadyStatus?: object
+  controllerSpec?: object
 }
 
 /**
@@ -239,7 +240,10 @@ export class ModelCluster {
     const app = path.split('/').at(-1) ?? ''
     return {
       metadata: { name: app },
-      spec: { replicas: this.workloads.get(app)?.replicas },
+      spec: {
+        replicas: this.workloads.get(app)?.replicas,
+        ...this.workloads.get(app)?.controllerSpec,
+      },
       status: { readyReplicas: this.countReadyPods(app) },
     }
   }

@@ -218,6 +218,23 @@ it('an image that is absent and never pulled refuses the plan and the run', asyn
   expect((await drain({ kind: 'reboot', acceptLoss: true })).left).toEqual(['default/web-1'])
 })
 
+it('a pod whose template names its node needs no image elsewhere', async () => {
+  const spec = { nodeName: 'w-1', containers: [{ image: 'local:1', imagePullPolicy: 'Never' }] }
+  runWeb({ spec, controllerSpec: { template: { spec } } })
+
+  expect((await preview()).losses).toEqual([])
+})
+
+it('a preempted application is named even if it recovers', async () => {
+  runWeb({}, ['w-2'])
+  model.run('dns', { replicas: 1, kind: 'ReplicaSet', spec: { priority: 9 } }, ['w-1'])
+  model.preemptions.push({ involvedObject: { uid: 'web-1' } })
+
+  await drain()
+
+  expect(notes).toEqual([expect.stringMatching(/preempted .*default\/web$/)])
+})
+
 it('a pull that cannot be tested has not passed', async () => {
   runWeb({ spec: { containers: [{ image: 'web:1', imagePullPolicy: 'Always' }] } })
   const refusal = failure('Q4421', /cannot be tested whether w-2 gets the image web:1/)
