@@ -3,6 +3,7 @@
 
 import { formatSshHint } from '../machine/ssh-hint.js'
 import type { Cluster } from '../model/cluster.js'
+import { formatHint } from '../model/hint-context.js'
 import type { Live } from '../observe/live.js'
 import {
   type Check,
@@ -38,6 +39,21 @@ const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined 
   return `no graceful node shutdown on ${formatNameList(names)}, so a reboot fails requests to its pods: ${hint}`
 }
 
+/** The findings about units, images and files that quorate has installed. */
+const restorable = [
+  /service is (disabled|masked|missing)/,
+  /the image .* is missing|\/opt\/cni\/bin lacks/,
+  /(\/usr\/local\/bin\/\S+|\.yaml|\.conf) is missing(?!, without)/,
+  /\/pki\/(etcd\/|apiserver|front-proxy|kubelet|ca\.|sa\.)\S* is missing/,
+]
+
+const withBootHint = (finding: Finding): Finding => {
+  const next = restorable.some((pattern) => pattern.test(finding.text))
+    ? formatHint('{apply}')
+    : `correct that on ${finding.name}; quorate plan shows edits of quorate's files`
+  return { ...finding, data: { next } }
+}
+
 const startupCheck = defineCheck({
   id: 'machines/startup',
   description: 'every machine has the units, files and images that it needs after a reboot',
@@ -45,7 +61,7 @@ const startupCheck = defineCheck({
   isAdvisory: true,
   requires: [needsManagedFiles],
   evaluate: (cluster, _observed, live) => {
-    const findings = inspectMachines(cluster, live, 'boot')
+    const findings = inspectMachines(cluster, live, 'boot').map(withBootHint)
     const evidence = `on ${findings.length} machines`
     const evaluation = evaluateFindings(findings, 'machine-would-not-start', evidence)
 
@@ -53,9 +69,14 @@ const startupCheck = defineCheck({
   },
 })
 
+const adviseOnStale = ({ name, text }: Finding): string =>
+  /binary that was replaced|is not running/.test(text)
+    ? formatHint('{apply}')
+    : `undo the edit (quorate plan shows it), or restart the component on ${name}`
+
 const withHint = (cluster: Cluster, { startup = [] }: Live, finding: Finding): Finding => {
   const repair = startup.find(({ machine }) => machine === finding.name)?.manifestRepair
-  const next = repair ? formatSshHint(cluster, finding.name, repair) : 'quorate plan'
+  const next = repair ? formatSshHint(cluster, finding.name, repair) : adviseOnStale(finding)
   return { ...finding, data: { next } }
 }
 

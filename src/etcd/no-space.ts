@@ -3,6 +3,7 @@
 
 import { fallBackTo } from '../base/trace.js'
 import type { EtcdAlarm, EtcdStatus } from '../client/etcd-status.js'
+import { formatHint } from '../model/hint-context.js'
 import type { EtcdAccess } from './access.js'
 import { nearlyFullRatio } from './reclaim.js'
 
@@ -54,7 +55,7 @@ export const describeSpaceRepair = (
       Math.min(dbSizeInUseBytes, dataBytes) <=
       nearlyFullRatio * (dbQuotaBytes || defaultQuotaBytes),
   )
-  if (canReclaimEnough) return 'quorate etcd defrag'
+  if (canReclaimEnough) return formatHint('quorate etcd defrag')
 
   const largestBytes = Math.max(...databases.map(({ dbSizeBytes = 0 }) => dbSizeBytes))
   const quotaBytes = 2 ** Math.ceil(Math.log2(largestBytes * 1.5))

@@ -17,6 +17,7 @@ import { networkUnit } from '../render/routes.js'
 import { sysctlPath } from '../render/sysctl.js'
 import { kubeletConfigPath } from '../render/worker-kubelet.js'
 import { getVipManager } from '../virtual-ip/managers.js'
+import { parseLogLine } from './components/log-line.js'
 import type { StartupFacts } from './live.js'
 import {
   findStrayManifests,
@@ -239,6 +240,13 @@ const findMissingImages = (
   return failures
 }
 
+/** A validator quotes the line that it rejects, which can have a password. */
+const filterValidatorOutput = (finding: string): string =>
+  finding.replace(
+    /(?<= rejects its configuration: ).*/,
+    (line) => parseLogLine(line, new Set()).text,
+  )
+
 /** Parses the output of the script. The user's own static pods are not evaluated. */
 export const parseStartup = (
   cluster: Cluster,
@@ -248,7 +256,7 @@ export const parseStartup = (
   const lines = text.split('\n')
   if (!lines.includes('end')) return { machine: machine.name, error: 'the response is incomplete' }
 
-  const boot = getValues(lines, 'boot')
+  const boot = getValues(lines, 'boot').map(filterValidatorOutput)
   if (cluster.network.plugin.kind === 'routed') {
     boot.push(...findMissingCniPlugins(getValues(lines, 'network'), getValues(lines, 'plugin')))
   }

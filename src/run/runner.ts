@@ -6,7 +6,7 @@ import type { Emit } from '../model/event.js'
 import type { Lane, PlannedStep } from '../model/plan.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import type { Step, StepStatus } from '../steps/step.js'
-import { withUnfinishedSteps } from '../steps/unfinished-steps.js'
+import { type UnfinishedStep, withUnfinishedSteps } from '../steps/unfinished-steps.js'
 import { toLocalDiskProblem } from './local-disk.js'
 import { reportWaits } from './report-waits.js'
 
@@ -172,10 +172,12 @@ export const runSteps = async (
     return undefined
   }
 
-  const listUnfinished = (): Step[] => {
+  const listUnfinished = (): UnfinishedStep[] => {
     // After a failure, a pending step may never run.
     const hasFailure = ![...results.values()].every(hasSucceeded)
-    return steps.filter((step) => !results.has(step.id) && !(hasFailure && pendingSteps.has(step)))
+    return steps
+      .filter((step) => !results.has(step.id) && !(hasFailure && pendingSteps.has(step)))
+      .map((step) => ({ ...step, isChanging: !step.awaits && !pendingSteps.has(step) }))
   }
 
   const start = (step: Step): void => {

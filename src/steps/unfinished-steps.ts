@@ -4,7 +4,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Step } from './step.js'
 
-type ListSteps = () => Pick<Step, 'id' | 'machine'>[]
+export interface UnfinishedStep extends Pick<Step, 'id' | 'machine'> {
+  /** It has started, and does more than wait. */
+  isChanging: boolean
+}
+
+type ListSteps = () => UnfinishedStep[]
 
 const currentRun = new AsyncLocalStorage<ListSteps>()
 

@@ -29,7 +29,6 @@ import { renewExpiredCertificates } from './renew-expired.js'
 import { installBundle, uploadBundle } from './repair-bundle.js'
 import { withNodeDataReset } from './reset-node-data.js'
 import { withRestartOfFailed } from './restart-failed.js'
-import { whileChanging } from './running-steps.js'
 import type { Step, StepWork } from './step.js'
 import { checkUserEtcd } from './user-etcd.js'
 import { introduceBalancers, releaseVirtualIp, settleVirtualIp } from './virtual-ip.js'
@@ -97,11 +96,6 @@ export const bindSteps = (
     if (!work) throw new Error(`phase ${slot.phase} has no work`)
 
     const machine = slot.machine ?? ''
-    const run = (): Promise<void> =>
-      work.run(ctx, machine).catch(async (error: unknown) => {
-        throw await explainStepError(ctx, machine, error)
-      })
-
     return {
       id: slot.id,
       stage: slot.stage,
@@ -112,6 +106,9 @@ export const bindSteps = (
       risk: slot.risk,
       awaits: slot.awaits,
       observe: () => work.observe(ctx, machine),
-      run: slot.awaits ? run : () => whileChanging(ctx, run),
+      run: () =>
+        work.run(ctx, machine).catch(async (error: unknown) => {
+          throw await explainStepError(ctx, machine, error)
+        }),
     }
   })

@@ -11,7 +11,7 @@ export const machineReplace = defineCommand({
   path: 'machine replace',
   summary: 'Restore a machine that lost its data or was reinstalled',
   about:
-    'Removes the etcd member of the machine and adds it again as a learner, which copies the data from the other members. Then applies the file. Use it if check or apply reports that a member lost its data. With --address, another host replaces the machine: quorate writes the new address to the file, and removes the old host from the cluster if it still responds.',
+    'Removes the etcd member of the machine and adds it again as a learner, which copies the data from the other members. Also sets aside damaged data of containerd or the kubelet. Then applies the file. Use it if check or apply reports that a member lost its data. With --address, another host replaces the machine: quorate writes the new address to the file, and removes the old host from the cluster if it still responds.',
   arguments: [machineArgument, fileArgument],
   flags: [
     {

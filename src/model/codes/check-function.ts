@@ -5,7 +5,7 @@ import { defineCheckProblem } from './check.js'
 export const functionCheckCodes = {
   'Q5605 node-cannot-reach-services': defineCheckProblem(
     'Services fail on a node',
-    'quorate kubectl -n kube-system get pods -o wide',
+    'find the cause: quorate kubectl -n kube-system get pods -o wide',
     `kube-proxy writes the rules that route traffic from the ClusterIP of a Service to its pods. The
 rules outlive kube-proxy: they no longer follow the pods, and after a reboot the node has none.
 quorate queries the health endpoint of kube-proxy on each node, connects to the kubernetes Service
@@ -21,7 +21,7 @@ To investigate:
   ),
   'Q5606 node-under-pressure': defineCheckProblem(
     'Node under resource pressure',
-    'quorate kubectl describe node {machine}',
+    'find the cause: quorate kubectl describe node {machine}',
     `The node is Ready, but gets no new pods, and its kubelet evicts pods until the condition
 clears. With DiskPressure it also deletes unused images. NetworkUnavailable comes from the network
 plugin.
@@ -31,7 +31,7 @@ To investigate:
   ),
   'Q5221 writes-blocked': defineCheckProblem(
     'Objects cannot be created',
-    'quorate kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations',
+    'find the cause: quorate kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations',
     `quorate creates a Namespace, a ConfigMap and a Pod in a server-side dry run, which stores
 nothing. This failed with a server error. The usual cause is an admission webhook with
 failurePolicy: Fail whose pods do not run. Start them, or delete the configuration of a webhook that
@@ -41,7 +41,7 @@ A webhook, quota or policy that works and refuses the objects does not count as 
   ),
   'Q5222 aggregated-api-down': defineCheckProblem(
     'Aggregated API not available',
-    'quorate kubectl get apiservices',
+    'find the cause: quorate kubectl get apiservices',
     `An APIService passes a part of the API to a server of yours, such as metrics-server. While that
 server is down, no namespace can be deleted, and clients that discover all APIs report errors. Start
 the server, or delete the APIService if you have uninstalled it.`,
@@ -57,7 +57,7 @@ To create the objects again:
   ),
   'Q5502 controller-not-permitted': defineCheckProblem(
     'Scheduler or controller is missing an RBAC permission',
-    'quorate kubectl get clusterrolebindings -l kubernetes.io/bootstrapping=rbac-defaults',
+    'find the cause: quorate kubectl get clusterrolebindings -l kubernetes.io/bootstrapping=rbac-defaults',
     `The component still renews its lease, but cannot do its work: pods stay Pending, or are not
 created. Somebody has changed or deleted one of the default RBAC roles or bindings. An API server
 restores them when it starts, unless they have the annotation
@@ -65,7 +65,7 @@ rbac.authorization.kubernetes.io/autoupdate: "false".`,
   ),
   'Q5954 machine-would-not-start': defineCheckProblem(
     'Machine would not work after a reboot',
-    'quorate plan',
+    '{next}',
     `The machine may work now, but is missing something that its components need at their next
 start. Repair it before a reboot.
 

@@ -36,20 +36,12 @@ To investigate:
 down, the cluster works, but the next failure stops it. On a control plane with its own member, the
 API server is not ready either.
 
-To start the member:
-  {apply}
-
-If the member lost its data, this command says so. Then add the member again:
-  quorate machine replace NAME
-
-If the member does not keep running, read its log:
-  quorate ssh NAME -- 'tail -n 20 /var/log/pods/kube-system_etcd-*/*/*.log'     if etcd is a static pod
-  quorate ssh NAME -- journalctl -u etcd -n 20                                  if etcd has its own machines`,
+The lines below the message have the cause and its repair: see quorate explain Q5957.`,
     '{evidence}. {effect}.',
   ),
   'Q5101 etcd-members-differ': defineCheckProblem(
     'etcd members differ from the file',
-    'quorate etcd members',
+    'find the cause: quorate etcd members',
     `Every machine with the role etcd must be a member of the same etcd cluster. Other members must
 respond, or be learners. If members report different cluster IDs, a member that lost its disk has
 started a new cluster and serves empty data.
@@ -65,7 +57,7 @@ To add a member again that lost its disk:
   ),
   'Q5102 etcd-without-agreed-leader': defineCheckProblem(
     'etcd members disagree about the leader',
-    'quorate status -o wide',
+    'find the cause: quorate status -o wide',
     `An election is running, or the members cannot reach each other. This is normal for a moment
 after a failure. If it lasts, writes fail and the API servers are not ready.
 
@@ -110,7 +102,7 @@ of the data of the others. Then look for errors of its disk and memory:
   ),
   'Q5105 etcd-data-differs': defineCheckProblem(
     'etcd members hold different data',
-    'quorate ssh {machine} -- journalctl -u kubelet -u etcd -n 50',
+    'find the cause: quorate ssh {machine} -- journalctl -u kubelet -u etcd -n 50',
     `At the same revision, all members must hold the same data. A different hash means that a
 database is damaged, by the disk or by a defect in etcd. Clients then get different responses from
 different members.
@@ -170,7 +162,7 @@ If it does not become ready, find out why:
   ),
   'Q5202 kubernetes-service-differs': defineCheckProblem(
     'Wrong endpoints of the kubernetes Service',
-    'quorate kubectl get endpointslices -l kubernetes.io/service-name=kubernetes',
+    'find the cause: quorate kubectl get endpointslices -l kubernetes.io/service-name=kubernetes',
     `Pods reach the API through the kubernetes Service. With a virtual IP or a hosted control plane,
 it must point to the endpoint; quorate apply and up restore that. Otherwise each API server
 registers its own address every 10 seconds and removes addresses older than 15 seconds. A missing
@@ -181,7 +173,7 @@ an API server runs with a wrong --advertise-address or another --endpoint-reconc
   ),
   'Q5203 api-server-version-differs': defineCheckProblem(
     'Wrong API server version',
-    'quorate plan',
+    'find the cause: quorate plan',
     `All API servers must run the version in the file. Different versions are supported only during
 an upgrade. This check also fails if you have changed kubernetesVersion in the file, but not yet
 upgraded the cluster.
@@ -203,7 +195,7 @@ If it stops again, find out why:
   ),
   'Q5302 balancer-backend-down': defineCheckProblem(
     'Load balancer reports an API server as down',
-    'quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
+    'find the cause: quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
     `Each load balancer checks /readyz on every API server. L4CON and L4TOUT: no connection. L6RSP:
 TLS failed, because the certificate has the wrong CA or does not have the name among its SANs.
 L7STS: the API server responded, but is not ready. MAINT and DRAIN: an operator set this state.
@@ -220,7 +212,7 @@ the machine that differs.`,
   ),
   'Q5401 virtual-ip-unassigned': defineCheckProblem(
     'Virtual IP not assigned',
-    'quorate ssh {machine} -- journalctl {units} -n 50',
+    'find the cause: quorate ssh {machine} -- journalctl {units} -n 50',
     `No balancer holds the virtual IP, so clients cannot reach the API. A balancer releases the
 address if its local load balancer does not respond and, with Pacemaker, if it does not see a
 majority of the balancers. After a failure it takes a moment to move.
@@ -251,7 +243,7 @@ maintenance or ban.
   ),
   'Q5402 virtual-ip-duplicated': defineCheckProblem(
     'Virtual IP on several machines',
-    'quorate ssh {machine} -- journalctl {units} -n 50',
+    'find the cause: quorate ssh {machine} -- journalctl {units} -n 50',
     `More than one machine has the virtual IP. Clients reach one of them at random, and connections
 break when that changes.
 
@@ -266,7 +258,7 @@ To investigate:
   ),
   'Q5403 virtual-ip-on-wrong-machine': defineCheckProblem(
     'Virtual IP on a machine that is not a balancer',
-    'quorate ssh {machine} -- ip addr',
+    'find the cause: quorate ssh {machine} -- ip addr',
     `A machine without the role balancer has the virtual IP, and takes traffic away from the
 balancers. The address was added by hand, or remains from an earlier configuration.
 
@@ -284,7 +276,7 @@ quorate connects to each machine at its own address and works without the endpoi
   ),
   'Q5405 node-cannot-reach-api': defineCheckProblem(
     'Node cannot always reach the API',
-    'quorate ssh {machine} -- curl -sv --cacert /etc/kubernetes/pki/ca.crt https://ENDPOINT/readyz',
+    'find the cause: quorate ssh {machine} -- curl -sv --cacert /etc/kubernetes/pki/ca.crt https://ENDPOINT/readyz',
     `Each node opens several connections to the API as its own clients do: through its local proxy
 (balancer: node-local) or through your load balancer (balancer: external). Some failed.
 
@@ -305,7 +297,7 @@ cause this if there are fewer clients than servers.`,
   ),
   'Q5501 lease-expired': defineCheckProblem(
     'Leader lease not renewed',
-    'quorate kubectl -n kube-system get leases',
+    'find the cause: quorate kubectl -n kube-system get leases',
     `One controller manager and one scheduler are active; each renews its Lease every few seconds.
 If a Lease is older than its duration, there is no active one: pods are not scheduled, or failed
 pods are not replaced. This is normal for some seconds after a failure.
@@ -354,7 +346,7 @@ To fix it: Kubernetes cannot change a podCIDR. Drain the node, delete it, and ru
   ),
   'Q5604 node-version-differs': defineCheckProblem(
     'Wrong version on a node',
-    'quorate plan',
+    'find the cause: quorate plan',
     `kubelet and kube-proxy of every node must run the version in the file. Older versions are
 supported only during an upgrade. This happens if an upgrade was interrupted, if kubernetesVersion
 in the file has changed since the last upgrade, or if somebody installed another version by hand.
@@ -365,7 +357,7 @@ To investigate:
   ),
   'Q5701 coredns-replicas-missing': defineCheckProblem(
     'CoreDNS is missing replicas',
-    'quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns',
+    'find the cause: quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns',
     `CoreDNS must have as many ready replicas as the file sets, on at least two machines. Fewer are
 expected if you have scaled it down, or if cordons and taints leave no node for them. By default,
 Kubernetes replaces the replica of a lost node only after some minutes.
@@ -382,7 +374,7 @@ fails until they are replaced.`,
   ),
   'Q5801 probe-pod-not-ready': defineCheckProblem(
     'Test pod not ready',
-    'quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=probe',
+    'find the cause: quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=probe',
     `quorate runs a small pod on every worker to test the cluster as a workload sees it. If it does
 not start, other pods probably do not start either. Typical causes: a missing image, the pod
 network, a taint, or a full machine.
@@ -393,7 +385,7 @@ To investigate:
   ),
   'Q5802 pod-cannot-reach-api': defineCheckProblem(
     'Pod cannot reach kubernetes.default',
-    'quorate kubectl -n kube-system get pods -o wide',
+    'find the cause: quorate kubectl -n kube-system get pods -o wide',
     `A pod on this machine cannot resolve kubernetes.default, or cannot reach the API there. "no
 such host" and "server misbehaving": a problem with CoreDNS or the route to it. "i/o timeout" and
 "connection refused": a problem with kube-proxy on this machine or the route between machines.
@@ -404,7 +396,7 @@ To investigate:
   ),
   'Q5803 pod-cannot-reach-pod': defineCheckProblem(
     'Pods on different machines cannot reach each other',
-    'quorate ssh {machine} -- ip route',
+    'find the cause: quorate ssh {machine} -- ip route',
     `A pod on this machine cannot reach a pod on another machine. With the routed network plugin,
 one of the two machines has no route to the other's pod subnet, or does not forward packets. With
 your own network plugin, check its agent on both machines.
@@ -415,7 +407,7 @@ To investigate:
   ),
   'Q5804 pod-cannot-reach-service': defineCheckProblem(
     'Pod cannot reach a Service',
-    'quorate kubectl -n kube-system logs -l k8s-app=kube-proxy',
+    'find the cause: quorate kubectl -n kube-system logs -l k8s-app=kube-proxy',
     `A pod on this machine cannot reach the Service probe in the quorate-system namespace. If it can
 reach other pods, the kube-proxy rules on this machine are missing.
 
@@ -425,7 +417,7 @@ To investigate:
   ),
   'Q5811 metallb-not-ready': defineCheckProblem(
     'MetalLB or its test server not ready',
-    'quorate kubectl -n metallb-system get pods -o wide',
+    'find the cause: quorate kubectl -n metallb-system get pods -o wide',
     `MetalLB has one controller, which assigns addresses, and a speaker on every worker, which
 announces them. quorate tests Services of type LoadBalancer with a small web server in the
 quorate-system namespace.
@@ -437,7 +429,7 @@ To investigate:
   ),
   'Q5812 load-balancer-address-unreachable': defineCheckProblem(
     'Load balancer address unreachable',
-    'quorate kubectl -n quorate-system describe service web',
+    'find the cause: quorate kubectl -n quorate-system describe service web',
     `The Service web in the quorate-system namespace does not respond from outside the cluster, at
 its address from spec.loadBalancer.addressPool.
 

@@ -22,7 +22,7 @@ import {
   createComponentErrorFinder,
   watchComponents,
 } from '../../steps/diagnosis/watch.js'
-import { isAnyStepChanging } from '../../steps/running-steps.js'
+import { listUnfinishedSteps } from '../../steps/unfinished-steps.js'
 
 /** Where components have to work before a failing check can pass. */
 const listNeeds = (
@@ -47,7 +47,8 @@ const createErrorFinder = (
   const findStuckPods = createStuckCheckFinder(ctx)
 
   return async (pending) => {
-    if (isAnyStepChanging(ctx)) return undefined
+    // That step, or one after it, may be the repair.
+    if (listUnfinishedSteps().some(({ isChanging }) => isChanging)) return undefined
 
     const componentError = await findComponentError(
       pending.flatMap((result) => listNeeds(ctx, result)),
