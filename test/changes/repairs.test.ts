@@ -41,6 +41,8 @@ describe('a broken cluster', () => {
     }
   })
 
+  it('renews its certificates while etcd is full', () => lab.ok(['certs', 'renew', file]))
+
   it('accepts writes with a larger quota, even after a kill and with another edit', async () => {
     writeFile(256, { dns: { replicas: 3 } })
     await lab.killedAt(

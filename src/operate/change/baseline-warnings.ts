@@ -6,9 +6,13 @@ import type { CheckResult } from '../../model/check.js'
 import { listPlannedSteps, type Plan } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'
 import { isNoWorse } from '../../model/tolerated-failures.js'
-import { listFailedChecks, runChecksWithout } from './baseline.js'
+import { getEtcdQuotaBytes } from '../../render/etcd.js'
+import { type Baseline, listFailedChecks, runChecksWithout } from './baseline.js'
 import type { ChangeContext } from './context.js'
 import { getBaselineFailures } from './tolerated-failures.js'
+
+const raisesEtcdQuota = ({ cluster, files: [running = cluster] }: Baseline): boolean =>
+  getEtcdQuotaBytes(cluster) > getEtcdQuotaBytes(running)
 
 /**
  * Tells the operator what the change works around: unreachable workers, failures that it does not
@@ -31,6 +35,7 @@ export const warnOfBaseline = (
       result.verdict === 'False' && toleratedFailures.failedChecks[result.id] !== undefined,
   )
   for (const { result } of groupByRootCause(failures)) {
+    if (result.id === 'etcd/space' && raisesEtcdQuota(baseline)) continue
     if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
   }
 

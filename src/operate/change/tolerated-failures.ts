@@ -2,10 +2,18 @@
 // baseline (the health before the change), but does not have to repair everything. Without this,
 // the health gates between batches of machines would wait for unrelated failures.
 
+import { leaseChecks } from '../../check/leases.js'
 import { listRequiredChecks } from '../../check/registry.js'
 import type { CheckResult } from '../../model/check.js'
+import { controlPlanes } from '../../model/cluster.js'
 import type { ToleratedFailures } from '../../model/tolerated-failures.js'
-import { type Baseline, isWorkerOnly, listFailedChecks, listImpairedMachines } from './baseline.js'
+import {
+  type Baseline,
+  isEtcdFull,
+  isWorkerOnly,
+  listFailedChecks,
+  listImpairedMachines,
+} from './baseline.js'
 import { clusterFunctions, findFunctionsLostWithout } from './cluster-functions.js'
 
 const groupMachinesByCheck = (
@@ -19,10 +27,21 @@ const groupMachinesByCheck = (
     ]),
   )
 
+/** No lease is renewed while etcd rejects writes, so those that are still valid expire soon. */
+const predictExpiredLeases = (baseline: Baseline): ToleratedFailures['failedChecks'] => {
+  if (!isEtcdFull(baseline)) return {}
+
+  const holders = controlPlanes(baseline.cluster).map(({ name }) => name)
+  return Object.fromEntries(leaseChecks.map(({ id }) => [id, holders]))
+}
+
 /** Everything that failed at the baseline. */
 export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
   workers: baseline.absent,
-  failedChecks: groupMachinesByCheck(listFailedChecks(baseline)),
+  failedChecks: {
+    ...groupMachinesByCheck(listFailedChecks(baseline)),
+    ...predictExpiredLeases(baseline),
+  },
 })
 
 /**
@@ -89,10 +108,10 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
 
   return {
     workers: [...new Set([...unreachableWorkers, ...ignoredWorkers])],
-    failedChecks: groupMachinesByCheck(
-      listFailedChecks(baseline).filter(isTolerated),
-      machinesToRepair,
-    ),
+    failedChecks: {
+      ...groupMachinesByCheck(listFailedChecks(baseline).filter(isTolerated), machinesToRepair),
+      ...predictExpiredLeases(baseline),
+    },
   }
 }
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { problem } from '../../../../src/model/problem.js'
+import { isNoWorse } from '../../../../src/model/tolerated-failures.js'
 import { findToleratedFailures } from '../../../../src/operate/change/tolerated-failures.js'
 import { buildQuotaOnlyCluster } from '../../../../src/operate/reconcile/plan/full-etcd.js'
 import { validateFullEtcd } from '../../../../src/operate/reconcile/validation/etcd-quota.js'
@@ -52,6 +53,20 @@ describe('under the alarm NOSPACE', () => {
     })
 
     expect(listProblemNames(refusals)).toEqual(expected)
+  })
+
+  it('only a change that ends the alarm waits for the leases that expire meanwhile', () => {
+    const isTolerated = (intent): boolean =>
+      isNoWorse(
+        findToleratedFailures(underAlarm({}, intent)),
+        failingCheck('leases/scheduler', 'cp-2'),
+      )
+
+    expect([{ onlyRenews: true }, { kind: 'maintenance' }, {}].map(isTolerated)).toEqual([
+      true,
+      true,
+      false,
+    ])
   })
 
   it('the quota changes before the other edits, also after an interruption', () => {
