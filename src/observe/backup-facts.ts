@@ -17,7 +17,7 @@ const parseDirectoryFacts = (folder: string, output: string): Partial<BackupFact
   const repair = findField(output, 'repair')
   const vanishedBackup = findField(output, 'vanished')
 
-  // The user creates the directory after applying the file. Until an attempt fails, that is no fault.
+  // The user creates the directory after applying the file. Only a failed attempt reports it.
   if (lines.includes('absent') && !vanishedBackup) return {}
 
   if (reason) {

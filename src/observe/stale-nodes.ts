@@ -1,4 +1,4 @@
-// Finds stale Nodes: those that are no machine of the cluster file, and have no kubelet. A DaemonSet
+// Finds stale Nodes: those that are not in the cluster file, and have no kubelet. A DaemonSet
 // counts its pod on such a Node as unavailable, which uses up the `maxUnavailable` of its rollouts.
 
 import { formatClusterArgument } from '../machine/ssh-hint.js'

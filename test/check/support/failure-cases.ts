@@ -1129,6 +1129,7 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     },
   ),
   falseWhen('backup/recent', 'Q5966', 'the share is read-only', 'cp-1', /read-only/, (_, live) => {
+    itemAt(live.backups, 0).outcome = '/mnt/backups is read-only for root'
     itemAt(live.backups, 0).directoryFault = { reason: '/mnt/backups is read-only for root' }
   }),
   unknownWhen('backup/recent', 'no control plane responds', (_, live) => {

@@ -1,4 +1,4 @@
-// Reports stray manifests before a change: as a refusal where static pods restart, else as a warning.
+// Reports stray manifests before a change, and refuses it where static pods would restart.
 
 import { fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
