@@ -32,7 +32,7 @@ describe('a broken cluster', () => {
       metadata: { generateName: 'fill-' },
       data: { text: 'x'.repeat(1_000_000) },
     })
-    const objects = lab.write('fill', configMap.repeat(80))
+    const objects = lab.write('fill', configMap.repeat(70))
     await expect(lab.kubectl(file, 'create', '-f', objects)).rejects.toThrow('space exceeded')
 
     for (const command of ['check', 'up']) {

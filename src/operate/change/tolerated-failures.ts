@@ -27,21 +27,25 @@ const groupMachinesByCheck = (
     ]),
   )
 
-/** No lease is renewed while etcd rejects writes, so those that are still valid expire soon. */
-const predictExpiredLeases = (baseline: Baseline): ToleratedFailures['failedChecks'] => {
-  if (!isEtcdFull(baseline)) return {}
+/**
+ * Tolerates an expired lease whoever held it last. A result names the component instead if the
+ * machines were not observed. While etcd rejects writes, the leases that are still valid expire.
+ */
+const withExpiredLeases = (
+  baseline: Baseline,
+  failedChecks: ToleratedFailures['failedChecks'],
+): ToleratedFailures['failedChecks'] => {
+  const machines = controlPlanes(baseline.cluster).map(({ name }) => name)
+  const holders = [...machines, 'kube-controller-manager', 'kube-scheduler']
+  const expired = leaseChecks.filter(({ id }) => id in failedChecks || isEtcdFull(baseline))
 
-  const holders = controlPlanes(baseline.cluster).map(({ name }) => name)
-  return Object.fromEntries(leaseChecks.map(({ id }) => [id, holders]))
+  return { ...failedChecks, ...Object.fromEntries(expired.map(({ id }) => [id, holders])) }
 }
 
 /** Everything that failed at the baseline. */
 export const getBaselineFailures = (baseline: Baseline): ToleratedFailures => ({
   workers: baseline.absent,
-  failedChecks: {
-    ...groupMachinesByCheck(listFailedChecks(baseline)),
-    ...predictExpiredLeases(baseline),
-  },
+  failedChecks: withExpiredLeases(baseline, groupMachinesByCheck(listFailedChecks(baseline))),
 })
 
 /**
@@ -108,10 +112,10 @@ const findToleratedByMaintenance = (baseline: Baseline): ToleratedFailures => {
 
   return {
     workers: [...new Set([...unreachableWorkers, ...ignoredWorkers])],
-    failedChecks: {
-      ...groupMachinesByCheck(listFailedChecks(baseline).filter(isTolerated), machinesToRepair),
-      ...predictExpiredLeases(baseline),
-    },
+    failedChecks: withExpiredLeases(
+      baseline,
+      groupMachinesByCheck(listFailedChecks(baseline).filter(isTolerated), machinesToRepair),
+    ),
   }
 }
 

@@ -59,7 +59,7 @@ describe('under the alarm NOSPACE', () => {
     const isTolerated = (intent): boolean =>
       isNoWorse(
         findToleratedFailures(underAlarm({}, intent)),
-        failingCheck('leases/scheduler', 'cp-2'),
+        failingCheck('leases/scheduler', 'cp-2', 'kube-scheduler'),
       )
 
     expect([{ onlyRenews: true }, { kind: 'maintenance' }, {}].map(isTolerated)).toEqual([
