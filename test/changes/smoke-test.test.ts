@@ -102,22 +102,20 @@ beforeAll(async () => {
     { nodeSelector: { tier: 'db' } },
   )
   await kubectl('wait', 'pod/db', '--for=condition=Ready', '--timeout=60s')
-  await createPod('web', { image: 'images.test/web:1', imagePullPolicy: 'IfNotPresent' })
-  await expect
-    .poll(() => get('pod/web', '.status.containerStatuses[0].imageID'), {
-      timeout: 60_000,
-      interval: 500,
-    })
-    .toContain('@')
 })
 
-it('rolls back a registry password with which the node pulls no image', async () => {
+it('rolls back a registry password with which a node pulls no image, on all nodes', async () => {
+  await createPod('web', { image: 'images.test/web:1', imagePullPolicy: 'IfNotPresent' })
+  const readImageId = () => get('pod/web', '.status.containerStatuses[0].imageID')
+  await expect.poll(readImageId, { timeout: 60_000, interval: 500 }).toContain('@')
+
+  const search = 'grep -rs "^Authorization" /etc/quorate /var/lib/quorate/written | sort'
   const readPullFiles = () =>
-    lab.ssh(path, 'w-1', 'grep -rs "^Authorization" /etc/quorate /var/lib/quorate/written | sort')
+    Promise.all(['cp-1', 'w-1'].map((host) => lab.ssh(path, host, search)))
   const before = await readPullFiles()
 
   expect(await run(['up', path], 1, 'wrong')).toMatch(/Q4334.*cannot pull the image images.test/)
-  expect(await readPullFiles()).toBe(before)
+  expect(await readPullFiles()).toEqual(before)
 })
 
 it('rolls back a setting that breaks DNS, although a quota requires requests and limits', async () => {

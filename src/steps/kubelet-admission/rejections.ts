@@ -103,7 +103,7 @@ const createAllocator = (
   }
 }
 
-/** The pods of `node` that its kubelet rejects when it starts, with `newSettings` if it gets any. */
+/** The pods of `node` that its kubelet rejects when it starts, with `newSettings` if any. */
 export const predictRejections = (
   node: Node,
   pods: readonly Pod[],

@@ -21,6 +21,7 @@ import {
   listFilesToSave,
   readFilesToSave,
   rollBackAndFail,
+  rollBackRegistries,
 } from './rollback.js'
 import { predictUntestable } from './testability.js'
 
@@ -98,6 +99,11 @@ const buildChangeKey = (
 export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
   const verifiedChanges = new Set<string>()
 
+  // Registry settings that restart nothing reach all nodes at once, also those without an image to
+  // test them with. So one failure rolls all of them back.
+  const registryChanges = new Map<string, PreviousFile[]>()
+  let haveRegistriesFailed = false
+
   const predictLosses = async (
     ctx: StepContext,
     machine: string,
@@ -136,6 +142,13 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
       }
 
       const regressions = await findNodeRegressions(ctx, machine, record.baseline)
+      if (!restartsUnit(record.previous)) {
+        if (regressions.length > 0) haveRegistriesFailed = true
+        else registryChanges.set(machine, record.previous)
+
+        if (haveRegistriesFailed) await rollBackRegistries(ctx, registryChanges)
+      }
+
       if (regressions.length > 0) {
         await rollBackAndFail(ctx, machine, path, record, regressions.join('; '))
       }

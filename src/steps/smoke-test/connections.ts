@@ -1,5 +1,5 @@
-// Tests the connections of a test pod, and compares them with those of the probe pods, which started
-// before the change.
+// Tests the connections of a test pod, and compares them with those of the probe pods, which
+// started before the change.
 
 import { fallBackTo } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'

@@ -26,8 +26,8 @@ const listContainerStatuses = ({ status = {} }: Pod): ContainerStatus[] =>
   (status as { containerStatuses?: ContainerStatus[] }).containerStatuses ?? []
 
 /**
- * One image of each registry. It is named by its digest, so that a pull downloads no layer, and does
- * not move a tag on the node.
+ * One image of each registry. It is named by its digest, so that a pull downloads no layer, and
+ * does not move a tag on the node.
  */
 export const selectTestImages = (pods: readonly Pod[]): string[] => {
   const imageByRegistry = new Map<string, string>()

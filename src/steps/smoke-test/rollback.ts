@@ -101,6 +101,25 @@ const restorePullFiles = async (
   await removePullFiles(ctx, machine, addedPaths)
 }
 
+/** Restores the registry files of several machines, and empties the map. Failures are warnings. */
+export const rollBackRegistries = async (
+  ctx: StepContext,
+  filesByMachine: Map<string, PreviousFile[]>,
+): Promise<void> => {
+  const entries = [...filesByMachine]
+  filesByMachine.clear()
+
+  const rollbacks = entries.map(async ([machine, files]) => {
+    const text = await restorePullFiles(ctx, machine, files).then(
+      () => 'its registry settings are rolled back, because another node fails with them',
+      (error: unknown) => `its registry settings cannot be rolled back: ${describeError(error)}`,
+    )
+    ctx.invalidateCache(machine)
+    ctx.emit({ type: 'note', level: 'warning', text, machine })
+  })
+  await Promise.all(rollbacks)
+}
+
 /** Returns one line for each of the `units` that does not recover. */
 const restoreFiles = async (
   ctx: StepContext,
