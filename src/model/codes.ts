@@ -41,7 +41,7 @@ export const getProblemTexts = (
 
   return {
     title: entry.title,
-    message: fillPlaceholders(entry.message, data),
+    message: fillPlaceholders(entry.message, data).trimEnd(),
     remedy: problem.diagnosis?.hint ?? formatHint(entry.remedy, data),
     exit: entry.exit,
   }
