@@ -40,7 +40,7 @@ report_plugin_error() {
   ) || return 0
 
   has_failure=yes
-  echo "plugin-error $line"
+  printf 'plugin-error %s\n' "$line"
 }
 
 report_unit() {
@@ -71,9 +71,17 @@ report_pod() {
     case $pod in '' | *-*) ;; *) pid=$candidate ;; esac
   done
   report_process "$pid"
-  [ -z "$pid" ] || is_suspect "$1" || return 0
+  [ "$age" -lt $steady_age ] || is_suspect "$1" || return 0
 
-  pod_logs "$1" | pod_lines "$pid"
+  # A container that is about to start already has an empty log.
+  if [ -n "$pid" ]; then logs=$(pod_logs "$1"); else logs=$(pod_logs "$1" -size +0); fi
+  if [ -n "$logs" ]; then
+    last_log=${logs##*/}
+    echo "restarts ${last_log%.log}"
+    lines=$(echo "$logs" | pod_lines "$pid")
+    printf '%s\n' "$lines"
+    case $lines in *' - fatal '*) has_failure=yes ;; esac
+  fi
   [ -z "$pid" ] || return 0
   has_failure=yes
 
@@ -84,6 +92,11 @@ report_pod() {
       \( -name memory.events -o -name memory.oom_control \) -exec cat {} + |
       grep -q '^oom_kill [1-9]' || echo oom-killed
   done
+}
+
+is_declared_mount() {
+  grep -qE "^[^#]*[[:space:]]$1/?[[:space:]]" /etc/fstab ||
+    ls /etc/systemd/system/*.wants/"$(echo "${1#/}" | tr / -).mount" > /dev/null
 }
 
 # systemctl prints the properties of a unit in any order, and an empty line between units.
@@ -117,8 +130,11 @@ if [ -n "$has_failure" ]; then
   sed -n 's/^MemAvailable: *\([0-9]*\).*/memory \1/p' /proc/meminfo
 
   for directory in $directories; do
-    ! grep -qE "^[^#]*[[:space:]]$directory/?[[:space:]]" /etc/fstab ||
-      mountpoint -q "$directory" || echo "unmounted $directory"
+    mountpoint -q "$directory/" || ! is_declared_mount "$directory" || echo "unmounted $directory"
+  done
+
+  for namespace in /run/containerd/io.containerd.runtime.v2.task/*/; do
+    case $namespace in */k8s.io/ | *'*/') ;; *) echo 'shared /var/lib/containerd' ;; esac
   done
 
   find "$records" -type f -size +0 -printf '/%P\n' | while IFS= read -r path; do

@@ -67,7 +67,7 @@ unit_lines() {
 pod_logs() {
   container=$1
   shift
-  find /var/log/pods/kube-system_"$container"-*/"$container" -name '*.log' -size +0 "$@" \
+  find /var/log/pods/kube-system_"$container"-*/"$container" -name '*.log' "$@" \
     -printf '%T@ %p\n' 2>/dev/null | sort -n | tail -n 3
 }
 
@@ -85,9 +85,10 @@ pod_lines() {
 }
 
 # start_error NAME SINCE: why the kubelet does not start a static pod, which then has no log.
+# Only the UID of a static pod has no dashes.
 start_error() {
   timeout 5 journalctl --quiet --no-pager --output=cat --since="@$2" --unit=kubelet.service |
-    grep -E "^E[0-9]{4} .*(manifests/$1\.|Error syncing pod.*kube-system/$1-)" |
+    grep -E "^E[0-9]{4} .*(manifests/$1\.|Error syncing pod.*kube-system/$1-.*UID=.[0-9a-f]{32})" |
     grep -v CrashLoopBackOff | select_lines
 }
 

@@ -132,16 +132,22 @@ restart() {
 }
 
 # Logs of the containers of this component since the restart, the oldest first.
-logs() { pod_logs "$name" -newer begun; }
+logs() { pod_logs "$name" -newer begun -size +0; }
 
-find_start_error() { start_error "$name" "$(stat -c %Y begun)" | last_line; }
+# find_start_error SECONDS: the kubelet's last reason within this time for not starting the pod.
+find_start_error() { start_error "$name" $(($(date +%s) - $1)) | last_line; }
+
+# The kubelet tries again at least every 20 s.
+cannot_start() {
+  find_start_error 20 | grep -qviE 'deadline|time.?d?.?out|is reserved|connection re|Unavailable'
+}
 
 # Prints the component's own error message, or else the kubelet's reason for not starting it.
 find_error_message() {
   if [ "$name" = kubelet ]; then
     unit_lines kubelet.service --since="@$(stat -c %Y begun)" | last_line
   else
-    logs | pod_lines "$(component_pid)" | last_line | grep . || find_start_error
+    logs | pod_lines "$(component_pid)" | last_line | grep . || find_start_error 30
   fi
 }
 
@@ -152,8 +158,16 @@ describe_health() {
     paste -sd ' ' | sed 's/..*/ (&)/'
 }
 
-# Starting the unit has reset this counter.
-kubelet_keeps_exiting() { [ "$(systemctl show --property=NRestarts --value kubelet.service)" -ge 4 ]; }
+kubelet_restarts() { systemctl show --property=NRestarts --value kubelet.service; }
+
+# A kubelet can exit a few times and then recover, so the counter has to rise further.
+kubelet_keeps_exiting() {
+  restarts=$(kubelet_restarts)
+  [ "$restarts" -ge $((known_restarts + 4)) ] || return 1
+  known_restarts=$restarts
+  sleep 5
+  [ "$(kubelet_restarts)" -gt $((restarts + 1)) ]
+}
 
 # The kubelet rejects some settings only after it has run for a moment.
 is_steady() {
@@ -168,6 +182,7 @@ is_steady() {
 await() {
   load_component "$1"
   begin_wait
+  known_restarts=$(kubelet_restarts)
 
   # Until the component has a process, check whether the kubelet is busy instead.
   while pid=$(component_pid); is_patient "$limit" "${pid:-$(kubelet_process)}"; do
@@ -181,8 +196,8 @@ await() {
         reason='ends with an error'
         return 1
       fi
-      if [ "$slept" -ge 25 ] && [ -z "$(logs)" ] &&
-        { [ "$slept" -ge 60 ] || find_start_error | grep -qvE 'deadline|is reserved'; }; then
+      if [ "$slept" -ge 30 ] && [ -z "$(logs)" ] &&
+        { [ "$slept" -ge 60 ] || cannot_start; }; then
         reason="did not start within $waited s"
         return 1
       fi

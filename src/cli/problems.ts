@@ -23,12 +23,19 @@ const renderExcerpt = (
   ]
 }
 
-/** The causes of a problem, each with its log line. */
-export const renderDiagnosis = ({ diagnosis }: Problem, palette: Palette): string[] =>
-  (diagnosis?.causes ?? []).flatMap(({ machine, text, log }) => [
-    `${palette.dim('cause:')} ${machine ? `${machine}: ` : ''}${text}`,
-    ...(log ? [`${palette.dim('log:')} ${log}`] : []),
-  ])
+/** The causes of a problem that its message does not name, and their log lines. */
+export const renderDiagnosis = (problem: Problem, palette: Palette): string[] => {
+  const { message } = getProblemTexts(problem)
+  const lines: string[] = []
+
+  for (const { machine, text, log } of problem.diagnosis?.causes ?? []) {
+    const cause = machine ? `${machine}: ${text}` : text
+    if (message !== cause) lines.push(`${palette.dim('cause:')} ${cause}`)
+    if (log) lines.push(`${palette.dim('log:')} ${log}`)
+  }
+
+  return lines
+}
 
 /**
  * Renders a problem: its message and location, the source line with a marker, and the hint.

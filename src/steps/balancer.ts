@@ -88,7 +88,7 @@ const startUnits = async (
   const target = ctx.fleet.machine(machine)
   const { exit, stderr } = await unlessComponentsFail(
     uninterruptibleCtx,
-    [{ machines: [machine], checkId: 'balancer/running' }],
+    [{ machines: [machine], checkId: 'balancer/running', isStarting: true }],
     (signal) => target.sh(script, { timeoutMs: 60_000, allowFailure: true, signal }),
   )
   if (exit !== 0) {

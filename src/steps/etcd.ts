@@ -173,8 +173,7 @@ const observeMembership = async (
 
 const hasDamagedData = async (ctx: StepContext, machine: string): Promise<boolean> =>
   findComponentCauses(await collectEvidence(ctx, machine)).some(
-    ({ component, failure, repair }) =>
-      component.name === 'etcd' && failure === 'keeps exiting' && repair.kind === 'replace-data',
+    ({ component, repair }) => component.name === 'etcd' && repair.kind === 'replace-data',
   )
 
 const joinRunningCluster = async (

@@ -63,11 +63,14 @@ export const withNodeDataReset = (upload: StepWork): StepWork => ({
     const cause = await findDamagedData(ctx, machine)
     if (!cause) return upload.run(ctx, machine)
 
-    await setDataAside(ctx, cause)
-    if ((await upload.observe(ctx, machine)).state !== 'done') await upload.run(ctx, machine)
-
-    // The next steps would replace an etcd member that does not start.
-    await ctx.fleet.machine(machine).sh('systemctl start kubelet.service', { timeoutMs: 60_000 })
-    ctx.invalidateCache(machine)
+    try {
+      await setDataAside(ctx, cause)
+      if ((await upload.observe(ctx, machine)).state !== 'done') await upload.run(ctx, machine)
+    } finally {
+      // The next steps would replace an etcd member that does not start.
+      const options = { timeoutMs: 60_000, allowFailure: true }
+      await ctx.fleet.machine(machine).sh('systemctl start kubelet.service', options)
+      ctx.invalidateCache(machine)
+    }
   },
 })

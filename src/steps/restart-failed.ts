@@ -13,7 +13,7 @@ import type { StepWork } from './step.js'
 /** A kubelet that is younger may still be starting its static pods, as after a boot. */
 const kubeletStartupSeconds = 30
 
-/** From its third start on, the kubelet pauses longer than this, and up to five minutes. */
+/** A longer pause between two starts can grow to five minutes. */
 const shortBackOffSeconds = 15
 
 /** The components that are down, and would not be back soon by themselves. */
@@ -30,8 +30,8 @@ export const listComponentsToRestart = ({ components }: MachineComponents): Comp
   })
 }
 
-/** One command observes a step several times. The entry lives as long as the machine's facts. */
-const cache = new WeakMap<MachineFacts, Promise<MachineComponents>>()
+/** One command observes a step several times. A failure may be over by then, so none is cached. */
+const healthyMachines = new WeakSet<MachineFacts>()
 
 const findFailed = async (
   ctx: StepContext,
@@ -39,12 +39,12 @@ const findFailed = async (
   isBalancerStep: boolean,
 ): Promise<ComponentFacts[]> => {
   const facts = await ctx.facts(machine)
-  if (!facts.reachable || !(await ctx.inService())) return []
+  if (!facts.reachable || healthyMachines.has(facts) || !(await ctx.inService())) return []
 
-  const components = cache.get(facts) ?? readComponents(ctx, machine)
-  cache.set(facts, components)
+  const failed = listComponentsToRestart(await readComponents(ctx, machine))
+  if (failed.length === 0) healthyMachines.add(facts)
 
-  return listComponentsToRestart(await components).filter(
+  return failed.filter(
     (component) => affectsCheck(component, 'balancer/running') === isBalancerStep,
   )
 }
@@ -67,7 +67,10 @@ export const withRestartOfFailed = (
     )
     if (!failed) return status
 
-    return { ...status, state: 'todo', reason: `${failed.name} ${findComponentFailure(failed)}` }
+    // A control plane on which only a controller is down still serves, so it waits for its turn.
+    const isController = failed.affects.every((check) => check.startsWith('leases/'))
+    const reason = `${failed.name} ${findComponentFailure(failed)}`
+    return { ...status, state: 'todo', reason, interrupts: isController ? ['kubelet'] : [] }
   },
   run: async (ctx, machine) => {
     const failed = await findFailed(ctx, machine, isBalancerStep)

@@ -18,8 +18,17 @@ describe('the static pods of a control plane', () => {
   const runOnAll = (script: string): Promise<string[]> =>
     Promise.all(machines.map((machine) => ssh(path, machine.name, script)))
 
+  it('end the first build with their own error if they reject a file', async () => {
+    const { exit, err } = await run([
+      'up',
+      withFlags({ apiServer: { 'audit-policy-file': '/absent' } }),
+    ])
+    expect([exit, err]).toEqual([4, expect.stringMatching(/Q5957.*log: .*\/absent/s)])
+
+    await ok(['up', withFlags({})])
+  })
+
   it('do not restart with a flag that their component cannot parse', async () => {
-    await ok(['up', path])
     const before = await runOnAll('pidof kube-apiserver')
     const { exit, err } = await run(['up', withFlags({ apiServer: { 'event-ttl': 'soon' } })])
     expect([exit, err]).toEqual([2, expect.stringMatching(/Q4520.*invalid argument "soon"/s)])

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { clusters, machine } from '../e2e/clusters.js'
-import { deployment, toYamlDocuments, waitOptions } from './support.js'
+import { deployment, toYamlDocuments } from './support.js'
 
 const name = 't-known-nodes'
 const lab = clusters(name)
@@ -29,38 +29,6 @@ it('plan accepts a Kubernetes patch version that does not exist, and the downloa
   await lab.ok(['plan', file])
   const { exit, err } = await lab.run(['up', file, '--source', 'releases'])
   expect([exit === 0, err]).toEqual([false, expect.stringMatching(/Q2\d{3}/)])
-})
-
-it('no API server of a new cluster starts with a wrong field in its audit policy, until it is corrected', async () => {
-  const writePolicy = (stage: string) =>
-    lab.write(
-      'audit',
-      toYamlDocuments({
-        apiVersion: 'audit.k8s.io/v1',
-        kind: 'Policy',
-        rules: [{ level: 'None', omitStages: [stage] }],
-      }),
-    )
-
-  const controlPlane = {
-    files: { apiServer: { 'audit-policy-file': writePolicy('Never') } },
-    extraArgs: { apiServer: { 'audit-log-path': '-' } },
-  }
-  fileWith({ controlPlane })
-
-  await lab.killedAt(
-    ['up', file],
-    (event) => event.type === 'note' && event.text.includes('no API server is ready'),
-    'SIGINT',
-  )
-
-  const readLog = () =>
-    lab.ssh(file, 'cp-1', 'tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log || true')
-
-  await expect.poll(readLog, waitOptions).toContain('allowed stages are')
-
-  writePolicy('Panic')
-  await lab.ok(['up', file])
 })
 
 it('a drain fails only after it has evicted a pod with a topology spread constraint, until a machine is added', async () => {

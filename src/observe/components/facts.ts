@@ -22,6 +22,8 @@ export interface Exit {
 export interface ComponentFacts extends Component {
   /** systemd's view. `hasJob`: it is about to start or stop the unit. */
   service?: { loadState: string; activeState: string; restarts: number; hasJob: boolean }
+  /** How often the kubelet has restarted a static pod. It soon deletes all logs but the last. */
+  podRestarts?: number
   process?: { pid: number; isFrozen: boolean; ageSeconds: number }
   /** At most two, the newest first. Empty for a component that has run for a while. */
   exits: Exit[]
@@ -48,16 +50,17 @@ export interface MachineComponents {
   availableMemoryBytes?: number
   /**
    * `edited` and `missing` compare with what quorate last wrote, and `unmanaged` are the user's own
-   * configuration files. Only `read-only` is collected while all components run.
+   * configuration files. A `shared` directory also has the data of other software, such as Docker.
+   * Only `read-only` is collected while all components run.
    */
-  paths: Record<'edited' | 'missing' | 'unmanaged' | 'unmounted' | 'read-only', string[]>
+  paths: Record<'edited' | 'missing' | 'unmanaged' | 'shared' | 'unmounted' | 'read-only', string[]>
 }
 
 const createEmptyFacts = (machine: string): MachineComponents => ({
   machine,
   components: [],
   disks: [],
-  paths: { edited: [], missing: [], unmanaged: [], unmounted: [], 'read-only': [] },
+  paths: { edited: [], missing: [], unmanaged: [], shared: [], unmounted: [], 'read-only': [] },
 })
 
 const getId = ({ unit, name }: Component): string => unit ?? name
@@ -80,6 +83,8 @@ const parseComponent = (
     if (tag === 'unit') {
       const [loadState = '', activeState = '', restarts, job] = values
       facts.service = { loadState, activeState, restarts: Number(restarts), hasJob: Boolean(job) }
+    } else if (tag === 'restarts') {
+      facts.podRestarts = Number(values[0])
     } else if (tag === 'process') {
       const [pid, state, age] = values
       facts.process = { pid: Number(pid), isFrozen: state === 'T', ageSeconds: Number(age) }

@@ -23,23 +23,33 @@ export type ComponentFailure =
 export const fingerprintExit = ({ status, line }: Exit): string =>
   `${status} ${line?.text.replace(/\d+/g, '')}`
 
-/** Whether the last two runs ended by themselves, and in the same way. */
-const repeatsExit = ({ exits: [last, previous], wasOomKilled }: ComponentFacts): boolean => {
-  if (!last || !previous) return false
-  if (wasOomKilled && !last.isFatal) return true
+/** Whether the last run ended by itself, and was not the first to do so. */
+const repeatsExit = ({
+  exits: [last, previous],
+  service,
+  podRestarts = 0,
+  wasOomKilled,
+}: ComponentFacts): boolean => {
+  if (!last) return false
+  if (!service) return podRestarts > 0 && (last.isFatal || wasOomKilled === true)
+  if (!previous || /^0$|KILL|TERM/.test(last.status ?? '')) return false
 
-  const hasFailed = last.isFatal || !/^0$|KILL|TERM/.test(last.status ?? '0')
-  return hasFailed && fingerprintExit(last) === fingerprintExit(previous)
+  return fingerprintExit(last) === fingerprintExit(previous)
 }
 
-/** A service in a crash loop is active for a moment. It has recovered once it outlives its last run. */
+/** A static pod that rejects its files or its data has done so by this age. */
+const podStartupSeconds = 2
+
+/** A component in a crash loop runs for a moment. It has recovered once it outlives its last run. */
 const isBetweenCrashes = (facts: ComponentFacts): boolean => {
   const { service, process, exits } = facts
   const [last, previous] = exits
-  if (!service?.restarts || !process || !last || !previous) return false
+  if (!process || !last || !repeatsExit(facts)) return false
+  if (!service) return process.ageSeconds <= podStartupSeconds
+  if (!service.restarts || !previous) return false
 
   const lastRunSeconds = previous.ageSeconds - last.ageSeconds
-  return repeatsExit(facts) && lastRunSeconds < 20 && process.ageSeconds <= lastRunSeconds + 1
+  return lastRunSeconds < 20 && process.ageSeconds <= lastRunSeconds + 1
 }
 
 /** systemd's states of a unit that nobody has stopped. */

@@ -32,7 +32,10 @@ const topics: readonly [LogTopic, RegExp][] = [
     /read-only file system|input\/output error|too many open files|cannot allocate|out of memory|permission denied/i,
   ],
   ['port', /address already in use/i],
-  ['other', /flag provided|unknown flag|invalid (value|argument) "|TOML|: yaml: /],
+  [
+    'other',
+    /flag provided|unknown flag|invalid (value|argument) "|feature.?gate|failed to (verify flags|validate)|TOML|: yaml: /i,
+  ],
   ['image', /ErrImage|ImagePull|failed to (get sandbox|pull) image/i],
   ['credentials', /certificate|private key|\bPEM\b|x509/i],
   [
@@ -41,7 +44,7 @@ const topics: readonly [LogTopic, RegExp][] = [
   ],
   [
     'data',
-    /corrupt|checksum|\bcrc\b|checkpoint|invalid database|\bb?bolt|freelist|\bpages?\b|\bwal|\braft\b|snapshot\b(?!-)|already been bootstrapped|cannot fetch cluster info/i,
+    /\bcorrupt(ed|ion)?\b(?!-)|checksum|\bcrc\b|\bcheckpoint\b(?!-)|invalid database|\bb?bolt|freelist|\bpages?\b|\bwal(pb)?\b(?!-)|\braft\b|snapshot\b(?!-)|already been bootstrapped|cannot fetch cluster info/i,
   ],
   ['panic', /^panic|^fatal error|"level":"panic"|proto:/],
 ]

@@ -82,6 +82,8 @@ export interface ChecksWorkOptions {
   onResults: (results: CheckResult[]) => void
   /** Ids of the checks to run. Default: all required checks. */
   only?: readonly string[]
+  /** Whether the command is meant to repair a machine, so that all its components must run. */
+  repairs?: (machine: string) => boolean
   /** Results from a moment ago, which `observe` reports instead of checking again. */
   before?: readonly CheckResult[]
 }
@@ -107,7 +109,7 @@ const buildChecksError = (failures: CheckResult[], total: number, ms: number): A
  */
 export const createChecksWork = (
   session: Session,
-  { changed, onResults, only, before: recentResults = [] }: ChecksWorkOptions,
+  { changed, onResults, only, repairs, before: recentResults = [] }: ChecksWorkOptions,
 ): StepWork => ({
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
@@ -155,11 +157,10 @@ export const createChecksWork = (
       throw buildChecksError(failures, results.length, ms)
     }
 
-    // Maintenance selects its checks, and does not repair the components of other machines.
-    if (only) return
+    const names = observeOptions.cluster.machines.map(({ name }) => name)
     await waitForComponents(
       session.ctx,
-      observeOptions.cluster.machines.map(({ name }) => name),
+      names.filter((name) => repairs?.(name)),
     )
   },
 })

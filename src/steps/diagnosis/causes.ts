@@ -34,6 +34,8 @@ type Symptom = Omit<ComponentCause, keyof Conclusion>
 /** The facts of a machine, with the credentials that differ from those that quorate has issued. */
 export interface MachineEvidence extends MachineComponents {
   changedCredentials: readonly string[]
+  /** The machine was taken over with the user's own binaries, which quorate cannot restore. */
+  keepsBinaries: boolean
 }
 
 type CauseFinder = (symptom: Symptom, evidence: MachineEvidence) => Conclusion | undefined
@@ -81,31 +83,41 @@ const findBadCredential: CauseFinder = ({ line }, { changedCredentials }) => {
   return path ? { finding: `${path} is missing, damaged or outdated`, repair: apply } : undefined
 }
 
-const concludeBadData = ({
-  component: { dataDirectory },
-  failure,
-}: Symptom): Conclusion | undefined => {
+const concludeBadData: CauseFinder = (
+  { machine, component: { dataDirectory }, failure },
+  { paths },
+) => {
   if (!dataDirectory || failure === 'is not ready' || failure === 'cannot start') return undefined
 
   const finding = `its data in ${dataDirectory} is damaged, outdated or missing`
-  return { finding, repair: { kind: 'replace-data' } }
+  if (!paths.shared.includes(dataDirectory)) return { finding, repair: { kind: 'replace-data' } }
+
+  const action = `other software on ${machine} uses ${dataDirectory} too: move it away yourself, and reboot`
+  return { finding, repair: manually(action) }
 }
 
-const findBadData: CauseFinder = (symptom) =>
-  symptom.line?.topic === 'data' ? concludeBadData(symptom) : undefined
+const findBadData: CauseFinder = (symptom, evidence) =>
+  symptom.line?.topic === 'data' ? concludeBadData(symptom, evidence) : undefined
 
 /** Damage can make etcd panic anywhere, and a member loses nothing by copying its data again. */
-const findEtcdPanic: CauseFinder = (symptom) => {
+const findEtcdPanic: CauseFinder = (symptom, evidence) => {
   const { component, failure, line } = symptom
   const keepsPanicking = failure === 'keeps exiting' && line?.topic === 'panic'
-  return keepsPanicking && component.name === 'etcd' ? concludeBadData(symptom) : undefined
+  return keepsPanicking && component.name === 'etcd'
+    ? concludeBadData(symptom, evidence)
+    : undefined
 }
 
 const bundledServices = ['containerd', 'kubelet', 'etcd']
 
-const findBadBinary: CauseFinder = ({ component: { name, exits }, line }) => {
+const findBadBinary: CauseFinder = (
+  { machine, component: { name, exits }, line },
+  { keepsBinaries },
+) => {
   const cannotExecute = /EXEC|SEGV|BUS/.test(exits[0]?.status ?? '')
   if (!cannotExecute || !bundledServices.includes(name)) return undefined
+
+  if (keepsBinaries) return { repair: manually(`install your ${name} on ${machine} again`) }
 
   const path = `/usr/local/bin/${name}`
   if (line && !line.paths.includes(path)) return undefined
@@ -121,9 +133,9 @@ const findEdit: CauseFinder = (symptom, evidence) => {
 
   const { failure, line } = symptom
   const finding = `somebody has edited ${paths.join(' and ')}`
-  const mayBeUnrelated =
-    failure === 'is not ready' || line?.topic === 'dependency' || line?.topic === 'host'
-  if (!mayBeUnrelated) return { finding, repair: { kind: 'replace-files', paths } }
+  // An edit can be months old, and the log may point elsewhere.
+  const isLikelyCause = failure !== 'is not ready' && (line?.topic ?? 'other') === 'other'
+  if (isLikelyCause) return { finding, repair: { kind: 'replace-files', paths } }
 
   return { finding, repair: manually('if the edit is the cause, undo it (quorate plan shows it)') }
 }
@@ -157,8 +169,8 @@ const causeFinders: readonly CauseFinder[] = [
   findBadCredential,
   findBadData,
   findBadBinary,
-  findEdit,
   findEtcdPanic,
+  findEdit,
   findAnyRestorableFile,
   findTransientFailure,
   findUserFile,

@@ -46,7 +46,8 @@ export const collectEvidence = async (
   machine: string,
   suspects: readonly string[] = [],
 ): Promise<MachineEvidence> => {
-  const facts = await readComponents(ctx, machine, suspects)
+  const keepsBinaries = getMachineByName(ctx.cluster.machines, machine).keep !== undefined
+  const facts = { ...(await readComponents(ctx, machine, suspects)), keepsBinaries }
   const hasFailure = suspects.length > 0 || facts.components.some(findComponentFailure)
   if (facts.error || !hasFailure) return { ...facts, changedCredentials: [] }
 

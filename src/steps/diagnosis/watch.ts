@@ -17,38 +17,38 @@ import { type ComponentCause, findComponentCauses } from './causes.js'
 import { collectEvidence, readComponents } from './evidence.js'
 import { selectMachines } from './explain.js'
 
-/** The kubelet's first pause between two starts is 10 s, so this covers another attempt. */
-const confirmationMs = 11_000
-
-/** An exit counts as recent if it was at most this long before the wait began. */
-const recentExitMs = 20_000
+const confirmationMs = 10_000
 
 /** Takes a component's facts at each poll, and returns whether it has finally failed. */
 export type FailureTracker = (facts: MachineComponents, component: ComponentFacts) => boolean
 
 /** Creates the tracker for one wait. A failure is final if it has stayed the same for a while. */
 export const trackFinalFailures = (clock: Clock = realClock): FailureTracker => {
-  const startedMs = clock.nowMs()
-  const firstSeenMs = new Map<string, number>()
+  const sightings = new Map<string, { fingerprint: string; sinceMs: number }>()
 
-  return ({ machine, components }, component) => {
-    if (!isLastingFailure(component)) return false
+  return ({ machine }, component) => {
+    const key = `${machine} ${component.name}`
+    if (!isLastingFailure(component)) {
+      // A crash loop continues while the process runs between two crashes.
+      if ((component.process?.ageSeconds ?? 0) * 1000 > confirmationMs) sightings.delete(key)
+      return false
+    }
 
     const failure = findComponentFailure(component)
     const exit = failure === 'keeps exiting' ? component.exits[0] : undefined
     if (exit?.line?.topic === 'dependency') return false
 
-    // The kubelet pauses for up to five minutes, in which the cause may have been removed. A
-    // restarted kubelet tries again at once.
     const nowMs = clock.nowMs()
-    const kubelet = components.find(({ name }) => name === 'kubelet')?.process
-    const maxAgeMs = Math.min(nowMs - startedMs + recentExitMs, (kubelet?.ageSeconds ?? 0) * 1000)
-    if (exit && !component.unit && exit.ageSeconds * 1000 > maxAgeMs) return false
+    const fingerprint = `${failure} ${exit && fingerprintExit(exit)}`
+    const previous = sightings.get(key)
+    const sinceMs = previous?.fingerprint === fingerprint ? previous.sinceMs : nowMs
+    sightings.set(key, { fingerprint, sinceMs })
 
-    const key = `${machine} ${component.name} ${failure} ${exit && fingerprintExit(exit)}`
-    const sinceMs = firstSeenMs.get(key) ?? nowMs
-    firstSeenMs.set(key, sinceMs)
-    return nowMs - sinceMs >= confirmationMs
+    // The kubelet can pause for five minutes, in which the cause may have been removed. Ages are
+    // whole seconds, and arrive late.
+    const hasFailedAgain = !exit || nowMs - exit.ageSeconds * 1000 > sinceMs + confirmationMs / 2
+    const isRetried = component.service?.activeState !== 'failed'
+    return nowMs - sinceMs >= confirmationMs && (hasFailedAgain || !isRetried)
   }
 }
 
@@ -75,6 +75,8 @@ export interface ComponentNeed {
   machines: readonly string[]
   checkId: string
   count?: number
+  /** The wait itself starts components, so some are still stopped. */
+  isStarting?: boolean
 }
 
 export const needEtcdQuorum = ({ cluster }: StepContext): ComponentNeed => {
@@ -84,12 +86,14 @@ export const needEtcdQuorum = ({ cluster }: StepContext): ComponentNeed => {
 
 /** The failures with which the need cannot be met. Empty if it still can. */
 export const selectBlockingFailures = (
-  { machines, checkId, count = 1 }: ComponentNeed,
+  { machines, checkId, count = 1, isStarting }: ComponentNeed,
   failures: readonly ComponentCause[],
 ): ComponentCause[] => {
-  const causes = failures.filter(
-    ({ machine, component }) => machines.includes(machine) && affectsCheck(component, checkId),
-  )
+  const causes = failures
+    .filter(({ failure }) => !isStarting || failure !== 'is stopped')
+    .filter(
+      ({ machine, component }) => machines.includes(machine) && affectsCheck(component, checkId),
+    )
   const failedMachines = new Set(causes.map(({ machine }) => machine))
 
   return machines.length - failedMachines.size < count ? causes : []

@@ -47,6 +47,20 @@ describe('the diagnosis of a failed check', () => {
   it.each(
     [
       [[stoppedKubelet], 'kubelet is stopped', apply],
+      [
+        [crashingService('kubelet', 'Error: unrecognized feature gate: ContainerCheckpoint')],
+        'keeps exiting',
+        /^correct what/,
+      ],
+      [
+        [
+          runningService('containerd'),
+          `plugin-error ${lines.plugin}`,
+          'shared /var/lib/containerd',
+        ],
+        'its data',
+        /^other software/,
+      ],
       [['component etcd\nprocess 7 T 500'], 'etcd is frozen', apply],
       [[stoppedKubelet, 'component etcd'], 'kubelet is stopped', apply],
       [['component etcd', `missing ${etcdManifest}`], 'etcd.yaml is missing', apply],
@@ -92,7 +106,7 @@ describe('the diagnosis of a failed check', () => {
       ],
       [[stoppedKubelet, 'memory 20480'], '20 MiB of memory', /^free memory/],
       [
-        ['component kube-apiserver\nexit 1 - error \nexit 2 - error \noom-killed'],
+        ['component kube-apiserver\nrestarts 3\nexit 2 - error \noom-killed'],
         'out of memory',
         /more memory/,
       ],

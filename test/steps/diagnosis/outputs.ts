@@ -31,7 +31,7 @@ const exitsTwice = (status, line, ageSeconds) =>
   [1, 0].map((earlier) => `exit ${now - ageSeconds - earlier} ${status} fatal ${line}`).join('\n')
 
 export const crashingPod = (name, line, ageSeconds = 1) =>
-  `component ${name}\n${exitsTwice('-', line, ageSeconds)}`
+  `component ${name}\nrestarts 7\nexit ${now - ageSeconds} - fatal ${line}`
 
 export const crashingService = (name, line) =>
   `component ${name}.service\nunit loaded activating 9 \n${exitsTwice('1/FAILURE', line, 0)}`

@@ -21,6 +21,7 @@ const track = (...polls) => {
 describe('a failure', () => {
   it.each([
     ['a static pod repeats its fatal line', [kubelet, crashingPod('etcd', lines.database)]],
+    ['it runs for a moment', [kubelet, crashingPod('etcd', lines.database), 'process 7 S 1']],
     ['a service does', [crashingService('kubelet', lines.checkpoint)]],
     [
       'the service is active for a moment',
@@ -39,13 +40,10 @@ describe('a failure', () => {
     ['its exits are from before the wait', [kubelet, crashingPod('etcd', lines.noSpace, 200)]],
     [
       'a restarted kubelet has not tried yet',
-      [runningService('kubelet', 15), crashingPod('etcd', lines.noSpace, 18)],
+      [runningService('kubelet', 15), crashingPod('etcd', lines.noSpace, 25)],
     ],
     ['a static pod is slow to start', [kubelet, 'component etcd']],
-    [
-      'its probe has killed it',
-      [kubelet, 'component etcd\nexit 9998 - error slow\nexit 9999 - error slow'],
-    ],
+    ['its probe has killed it', [kubelet, 'component etcd\nrestarts 3\nexit 9999 - error slow']],
     [
       'a unit waits for its turn in a boot',
       ['component kubelet.service\nunit loaded inactive 0 81'],

@@ -96,7 +96,7 @@ export const buildApplyTree = async (
     await contributeAddons(session, options), // built-in ones, manifests, charts
     await contributeHardening(session), // Pod Security for namespaces, file permissions
     restore ?? {}, // only `restore`: replace the data of etcd
-    unreachableMachines.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
+    unreachableMachines.length === 0 ? healthChecks(session, checks, options) : {}, // wait until all checks pass
   ])
 
   const skippedMachines = session.cluster.machines.filter(
@@ -133,7 +133,16 @@ const controlPlanes = (session: Session): Contribution => ({
   work: { 'control-plane/answer': createFirstResponseWork(session) },
 })
 
-const healthChecks = (session: Session, checks: ChecksWorkOptions): Contribution => ({
-  stages: [core.healthChecks],
-  work: createFinalChecks(session, createChecksWork(session, checks)),
-})
+const healthChecks = (
+  session: Session,
+  checks: ChecksWorkOptions,
+  { addons, dataLost = [] }: BuildOptions,
+): Contribution => {
+  // Only `up` and `apply` cover everything. A renewal must not fail for an unrelated component.
+  const repairs = (machine: string): boolean => addons === 'all' || dataLost.includes(machine)
+
+  return {
+    stages: [core.healthChecks],
+    work: createFinalChecks(session, createChecksWork(session, { ...checks, repairs })),
+  }
+}
