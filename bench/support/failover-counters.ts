@@ -34,7 +34,7 @@ const listLeases = async ({ connections }: MeasuredCluster): Promise<Lease['spec
  */
 export const waitForLeaders = (access: MeasuredCluster, after: number): Promise<true> =>
   until(
-    { everyMs: 300, withinMs: 60_000 },
+    { waitsFor: null, everyMs: 300, withinMs: 60_000 },
     async () =>
       (await listLeases(access)).filter(({ renewTime }) => Date.parse(renewTime) > after).length ===
         2 || undefined,

@@ -3,8 +3,8 @@ import { discardError } from './trace.js'
 import { type WaitOptions, whileWaiting } from './waiting.js'
 
 export interface RetryOptions {
-  /** What the user is told if the wait lasts. null is only for work in the background. */
-  waitsFor?: WaitOptions['waitsFor'] | null
+  /** What the user is told if the wait lasts. null = in the background, or named by the caller. */
+  waitsFor: WaitOptions['waitsFor'] | null
   /** Pause between two attempts. */
   everyMs: number
   /** No attempt starts later than this. The first one always starts. */

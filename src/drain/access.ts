@@ -53,7 +53,14 @@ export const queryApiServer = async <T, Client extends NodeClient>(
 
   const { signal, clock } = access
   const { result } = await until(
-    { everyMs: 300, withinMs: timeoutMs, signal, clock, isTransient: shouldRetry },
+    {
+      waitsFor: 'an API server to respond',
+      everyMs: 300,
+      withinMs: timeoutMs,
+      signal,
+      clock,
+      isTransient: shouldRetry,
+    },
     attempt,
     (lastError) => ({ result: onTimeout(lastError) }),
   )

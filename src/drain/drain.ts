@@ -297,7 +297,13 @@ const emptyNode = async (
     return queryApiServer(access, (client) => drainOnce(client, isUnreachable))
   }
 
-  const retryOptions = { everyMs: evictionIntervalMs, withinMs, signal: access.signal, clock }
+  const retryOptions = {
+    waitsFor: null,
+    everyMs: evictionIntervalMs,
+    withinMs,
+    signal: access.signal,
+    clock,
+  }
   const getLimitMs = (): number => options.withinMs ?? lastProgress.atMs + stallLimitMs - startedMs
 
   return whileWaiting({ waitsFor: () => waitingFor, withinMs: getLimitMs }, () =>

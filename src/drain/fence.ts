@@ -70,23 +70,26 @@ const waitForRelease = async (
 ): Promise<void> => {
   const clock = access.clock ?? realClock
   const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
-  let lastProgress = { remaining: '', atMs: 0 }
+  let remaining = ''
 
-  const isReleased = async (): Promise<true | undefined> => {
+  const isReleased = async (extendDeadline: () => void): Promise<true | undefined> => {
     const { pods, volumes } = await readMovableWorkloads(access, node)
 
     // A new pod that tolerates every taint can be scheduled on the node. It has never run there, so
     // only the original pods are awaited.
     const oldPods = pods.filter((pod) => initialUids.has(pod.metadata.uid))
-    const remaining = [
+    const previous = remaining
+    remaining = [
       ...oldPods.map((pod) => `pod ${podName(pod)}`),
       ...volumes.map((name) => `volume ${name}`),
     ].join(', ')
     if (remaining === '') return true
 
-    if (remaining !== lastProgress.remaining) lastProgress = { remaining, atMs: clock.nowMs() }
-    if (clock.nowMs() - lastProgress.atMs < stallTimeoutMs) return undefined
+    if (remaining !== previous) extendDeadline()
+    return undefined
+  }
 
+  const throwTimeout = (): never => {
     throw problemError(
       'fence-not-released',
       { node, open: remaining, minutes: stallTimeoutMs / 60_000 },
@@ -95,9 +98,15 @@ const waitForRelease = async (
   }
 
   await until(
-    { everyMs: 1000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock },
+    {
+      waitsFor: () => `Node ${node} to release ${remaining}`,
+      everyMs: 1000,
+      withinMs: stallTimeoutMs,
+      signal: access.signal,
+      clock,
+    },
     isReleased,
-    () => true,
+    throwTimeout,
   )
 }
 

@@ -123,7 +123,13 @@ export const waitForTurn = (
 
   const poll = (): Promise<DrainAssessment> =>
     until(
-      { everyMs: 2000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock },
+      {
+        waitsFor: null,
+        everyMs: 2000,
+        withinMs: Number.POSITIVE_INFINITY,
+        signal: access.signal,
+        clock,
+      },
       attempt,
       (lastError) => {
         throw lastError
