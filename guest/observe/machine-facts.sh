@@ -75,7 +75,11 @@ for line in $states; do
   binary=/usr/local/bin/${unit%.service}
   # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian and Red Hat before
   [ "$pid" = 0 ] || [ ! -e "$binary" ] || [ "/proc/$pid/exe" -ef "$binary" ] ||
-    echo "outdated $unit"
+    case $(readlink "/proc/$pid/exe") in
+      # In a crash loop, the process has exited, or systemd has not executed the binary yet.
+      '' | */systemd/systemd*) ;;
+      *) [ "/proc/$pid/exe" -ef "$binary" ] || echo "outdated $unit" ;;
+    esac
   unit='' pid=''
 done
 

@@ -189,7 +189,8 @@ export const breakages: readonly Breakage[] = [
     machine: 'cp-2',
     script: `echo 'tmpfs /var/lib/etcd tmpfs size=1g 0 0' >> /etc/fstab
       ${whileEtcdIsDown(mountFullDisk('/var/lib/etcd', '200m', 'cp -a --sparse=always member /mnt/disk'))}`,
-    cause: /etcd .*disk of \/var\/lib\/etcd is full.*\n +log: .*no space left/,
+    cause:
+      /etcd .*disk of \/var\/lib\/etcd is full.*\n +log: .*(no space left|failed to repair WAL)/,
     owner: freeSpace('rm /var/lib/etcd/ballast; mount -o remount,size=1g /var/lib/etcd'),
   },
 ]

@@ -10,6 +10,7 @@ export interface Component {
   name: string
   /** Absent for a static pod. */
   unit?: string
+  isStaticPod?: true
   /** The paths of its configuration files begin with one of these. */
   configPaths: readonly string[]
   dataDirectory?: string
@@ -36,6 +37,7 @@ const defineService = (
 
 const defineStaticPod = (name: string, affects: readonly string[]): Component => ({
   name,
+  isStaticPod: true,
   configPaths: [`/etc/kubernetes/manifests/${name}.yaml`],
   affects,
 })

@@ -138,7 +138,8 @@ export const findShortage = (
  */
 export const isLastingFailure = (facts: ComponentFacts): boolean => {
   const failure = findComponentFailure(facts)
-  if (!failure || facts.service || failure === 'is frozen') return failure !== undefined
+  if (!failure) return false
+  if (!facts.isStaticPod || failure === 'is frozen') return true
   if (failure === 'cannot start') return facts.lastError?.topic !== 'dependency'
 
   return failure === 'keeps exiting' && facts.exits[0]?.line?.topic !== 'dependency'
