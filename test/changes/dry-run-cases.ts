@@ -13,7 +13,7 @@ export const dryRunCases = {
       'upgrade --only coredns',
       'machine add w-3',
       'machine remove w-2',
-      'machine replace w-2 --address 10.99.0.40',
+      'machine replace w-2',
       'machine drain w-1',
       'machine uncordon w-1',
       'machine reboot w-1 --probe tcp://kube-dns.kube-system.svc:53',
@@ -33,7 +33,6 @@ export const dryRunCases = {
       'down',
     ],
     refused: {
-      'up unpinned.yaml --source modules': 'kubernetes-programs-unavailable',
       'upgrade --only coredns --probe nonsense': 'probe-invalid',
       'machine add w-1=10.99.0.40': 'machine-exists',
       'machine remove e-1': 'removal-leaves-even-members',

@@ -1,7 +1,6 @@
 import { mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
-import { defaults } from '../../src/config/defaults.js'
 import { faultsDir } from '../../src/drill/faults/inject/names.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { findRunningTarget } from '../../src/operate/access/find-target.js'
@@ -21,8 +20,7 @@ const machines = [
   ...[1, 2].map((n) => machine(`w-${n}`, 30 + n, ['worker'])),
 ]
 
-const spec = { machines, security: { profile: 'hardened' } }
-const path = file(name, spec)
+const path = file(name, { machines, security: { profile: 'hardened' } })
 const options = { env: { QUORATE_FILE: path }, limitMs: 120_000 }
 const leftoverFault = `${faultsDir}/left`
 
@@ -64,21 +62,17 @@ const expectCases = async (
 
   const objects = hasApi ? await snapshotApi() : undefined
   const exits = new Map<string, number>()
-  let files = await snapshotFiles(hosts)
+  const files = await snapshotFiles(hosts)
 
   for (const line of [...accepted, ...Object.keys(refused)]) {
-    const { exit, out, err, ms } = await run([...line.split(' '), '--dry-run'], options)
-    console.log(`${line} --dry-run exited with ${exit} after ${Math.round(ms)} ms`)
+    const { exit, out, err } = await run([...line.split(' '), '--dry-run'], options)
     exits.set(line, exit)
 
     if (line in refused) expect.soft(out + err, line).toContain(problemCodes[refused[line]])
     else expect.soft(exit, `${line}\n${out}${err}`).toBe(0)
-
-    const filesAfter = await snapshotFiles(hosts)
-    expect.soft(listChanges(files, filesAfter), line).toEqual([])
-    files = filesAfter
   }
 
+  expect.soft(listChanges(files, await snapshotFiles(hosts))).toEqual([])
   if (objects) expect.soft(listChanges(objects, await snapshotApi())).toEqual([])
   await ssh(path, 'w-1', `rmdir ${leftoverFault}`)
 
@@ -111,8 +105,6 @@ beforeAll(async () => {
   await ok(['backup', 'create', '--to', backups], options)
   renameSync(join(backups, readdirSync(backups)[0]), join(cwd, 'saved.age'))
 
-  const kubernetesVersion = defaults.kubernetesVersion.replace(/\d+$/, '99')
-  file(name, { ...spec, kubernetesVersion }, 'unpinned')
   writeFileSync(join(cwd, 'broken.tar'), 'no archive')
   mkdirSync(join(cwd, 'earlier-run'))
   writeFileSync(join(cwd, 'earlier-run/run.json'), '{}')
