@@ -39,9 +39,12 @@ export const getProblemTexts = (
     ...problem.data,
   }
 
+  // A problem in the journal of an earlier release may have no reason.
+  const message = 'reason' in data ? entry.message : entry.message.replace(/: \{reason\}$/, '')
+
   return {
     title: entry.title,
-    message: fillPlaceholders(entry.message, data).trimEnd(),
+    message: fillPlaceholders(message, data).trimEnd(),
     remedy: problem.diagnosis?.hint ?? formatHint(entry.remedy, data),
     exit: entry.exit,
   }
