@@ -52,9 +52,9 @@ export interface PodSurroundings {
 }
 
 interface ContainerState {
-  running?: object
+  running?: { startedAt?: string }
   waiting?: { reason?: string; message?: string }
-  terminated?: { reason?: string; exitCode?: number }
+  terminated?: { reason?: string; exitCode?: number; finishedAt?: string }
 }
 
 interface ContainerStatus {
@@ -84,6 +84,9 @@ const longConfirmationMs = 25_000
 
 /** Fewer crashes are common while a dependency starts. */
 const crashLoopThreshold = 4
+
+/** A reboot resets the kubelet's back-off, but not the count. A loop shows within this time. */
+const earlierCrashesConfirmationMs = 60_000
 
 /** A registry behind a firewall takes 30 s to fail each pull. */
 const droppedPullConfirmationMs = 90_000
@@ -179,7 +182,8 @@ const diagnoseContainer = (pod: Pod, container: ContainerStatus): Diagnosis | un
   }
 
   const exit = state.terminated ?? lastState.terminated
-  if (!exit) return undefined
+  // The runtime does not know how a container ended that stopped with its node.
+  if (!exit || exit.reason === 'Unknown') return undefined
   // Every reboot of the node restarts a container once.
   if (state.running && restartCount <= 1) return undefined
 
@@ -234,9 +238,19 @@ const diagnose = (pod: Pod, surroundings: PodSurroundings): Diagnosis | undefine
   return diagnoseSetup(pod, surroundings) ?? { kind: 'starting', reason }
 }
 
-/** A running Job counts as starting, because it may migrate a database or create a Secret. */
-const isStarting = (pod: Pod): boolean => {
-  if (isOlderThan(pod.metadata.creationTimestamp, startupMs)) return false
+/** Whether a pod is new, or has restarted in place, as after a reboot. */
+const isRecent = (pod: Pod): boolean => {
+  if (!isOlderThan(pod.metadata.creationTimestamp, startupMs)) return true
+
+  const { initContainerStatuses = [], containerStatuses = [] } = getStatus(pod)
+  return [...initContainerStatuses, ...containerStatuses]
+    .flatMap(({ state }) => state?.running?.startedAt ?? state?.terminated?.finishedAt ?? [])
+    .some((timestamp) => !isOlderThan(timestamp, startupMs))
+}
+
+/** A running Job counts like a starting pod, because it may migrate a database or create a Secret. */
+const mayHelpOthers = (pod: Pod): boolean => {
+  if (!isRecent(pod)) return false
   if (getControllerRef(pod)?.kind === 'Job' && isReady(pod)) return true
 
   return diagnose(pod, {})?.kind === 'starting'
@@ -270,7 +284,7 @@ export const diagnosePod = (
   const subject = `pod ${podName(pod)}${place}`
   const { kind, reason } = diagnosis
   const awaitsOther = surroundings.pods?.some(
-    (other) => mayDependOn(pod, kind, other) && isStarting(other),
+    (other) => mayDependOn(pod, kind, other) && mayHelpOthers(other),
   )
 
   return awaitsOther ? { kind, reason, subject, pod } : { ...diagnosis, subject, pod }
@@ -305,7 +319,7 @@ export const diagnoseFailedCreate = (
 ): PodFailure => {
   const neighbours = pods.filter((pod) => pod.metadata.namespace === metadata.namespace)
   // An old replica frees its share of a quota once a new one has started.
-  const isChanging = neighbours.some((pod) => isAboutToGo(pod) || isStarting(pod))
+  const isChanging = neighbours.some((pod) => isAboutToGo(pod) || mayHelpOthers(pod))
   const mayGetQuota = message.includes('exceeded quota') && isChanging
   const isRefused = /is forbidden|is invalid|denied (the )?request/.test(message)
 
@@ -331,6 +345,14 @@ interface Sighting {
 const getKey = ({ subject, pod, kind }: PodFailure): string =>
   `${subject} ${pod?.metadata.uid} ${kind}`
 
+/** Whether a container counts as looping only because of its crashes before the wait. */
+const restsOnEarlierCrashes = ({ kind, crashes = 0 }: PodFailure, first: Sighting): boolean => {
+  const { crashes: earlier = 0 } = first
+  const repeats = crashLoopThreshold - 1
+
+  return kind === 'crash-loop' && earlier >= repeats && crashes - earlier < repeats
+}
+
 /** Creates the tracker for one wait. */
 export const trackStuckPods = (clock: Clock = realClock): StuckPodTracker => {
   let sightings = new Map<string, Sighting>()
@@ -342,7 +364,10 @@ export const trackStuckPods = (clock: Clock = realClock): StuckPodTracker => {
     // Crashes from before the wait may have had a cause that is gone.
     if (failure.crashes !== undefined && failure.crashes === first.crashes) return false
 
-    return clock.nowMs() - first.sinceMs >= failure.finalAfterMs
+    const limitMs = restsOnEarlierCrashes(failure, first)
+      ? earlierCrashesConfirmationMs
+      : failure.finalAfterMs
+    return clock.nowMs() - first.sinceMs >= limitMs
   }
 
   return (failures) => {

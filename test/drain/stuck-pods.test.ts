@@ -101,3 +101,23 @@ it('quotes no token of a URL', () => {
   const failure = diagnosePod(waiting('ErrImagePull', 'Get "https://r/blob?token=abc": denied'))
   expect(failure?.reason).toBe('cannot pull the image web:1: Get "https://r/blob": denied')
 })
+
+it.each([
+  [{ running: { startedAt: now } }, 'never'],
+  [{ terminated: { reason: 'Unknown', finishedAt: now } }, 'never'],
+  [{ running: { startedAt: longAgo } }, 25],
+])('beside an old CNI pod in state %j, a sandbox is stuck at second %s', (state, expected) => {
+  const container = { restartCount: 5, state, lastState: { terminated: { reason: 'Unknown' } } }
+  const cni = pod(
+    { containerStatuses: [container] },
+    { name: 'cni', creationTimestamp: longAgo },
+    { nodeName: 'w-1', hostNetwork: true },
+  )
+  const surroundings = { pods: [cni], sandboxError: 'no subnet' }
+
+  expect(findFinalSecond(() => diagnosePod(pod({}), surroundings))).toBe(expected)
+})
+
+it('gives a container with earlier restarts more time after one new crash', () => {
+  expect(findFinalSecond((s: number) => diagnosePod(crashed(s < 20 ? 9 : 10)))).toBe(60)
+})
