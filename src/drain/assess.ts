@@ -34,6 +34,7 @@ import {
 } from './pods.js'
 import { findRecreationLosses } from './recreation.js'
 import { isStarting } from './start-time.js'
+import type { PodFailure } from './stuck-pods.js'
 import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained, and what the user allows. */
@@ -49,6 +50,8 @@ export interface DrainIntent {
    */
   standalone?: 'refuse' | 'leave' | 'delete' | undefined
   acceptLoss?: boolean | undefined
+  /** For a plan: whether the command first changes this other node, which may repair its pods. */
+  changesFirst?: (other: Node) => boolean
 }
 
 export interface DrainAssessment {
@@ -97,6 +100,13 @@ const mayGetNode = (
 ): boolean =>
   failures.some(({ kind }) => kind === 'unschedulable') &&
   staying.some((name) => !nodes.some(({ metadata }) => metadata.name === name))
+
+const mayBeRepaired = (
+  { pod }: PodFailure,
+  { nodes }: Workloads,
+  { changesFirst }: DrainIntent,
+): boolean =>
+  nodes.some((node) => node.metadata.name === pod?.spec?.nodeName && changesFirst?.(node))
 
 const isOwnPod = (pod: Pod): boolean =>
   restartableAddOns.includes(getApplicationName(pod)) ||
@@ -172,7 +182,11 @@ export const assessWorkloads = (
     (eviction) =>
       !moving.has(getApplicationName(eviction.pod)) &&
       !mayGetNode(eviction, workloads, intent) &&
-      isBlockedForGood(eviction, workloads.nodes, (failure) => isOverdue(failure, eviction)),
+      isBlockedForGood(
+        eviction,
+        workloads.nodes,
+        (failure) => isOverdue(failure, eviction) && !mayBeRepaired(failure, workloads, intent),
+      ),
   )
 
   const replicaLosses: Loss[] = []

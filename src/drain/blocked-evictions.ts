@@ -100,19 +100,20 @@ export const isOverdue = (failure: PodFailure, { budget }: BlockedEviction): boo
   return unreadyMs > getDeclaredStartMs(pod) + (isUnproven ? 0 : baseStartMs)
 }
 
+/** Whether a failure may end when one of `nodes` returns from its maintenance. */
+export const awaitsNode = ({ pod }: PodFailure, nodes: Workloads['nodes']): boolean => {
+  const nodeName = pod?.spec?.nodeName
+  if (!nodeName) return nodes.some(isInMaintenance)
+
+  return nodes.some((node) => node.metadata.name === nodeName && isInMaintenance(node))
+}
+
 /** Whether too few of the pods can still become ready, given the `otherNodes` of the cluster. */
 export const isBlockedForGood = (
   { pod: blockedPod, budget, missing, failures }: BlockedEviction,
   otherNodes: Workloads['nodes'],
   isStuck: (failure: PodFailure) => boolean,
 ): boolean => {
-  const awaitsNode = ({ pod }: PodFailure): boolean => {
-    const nodeName = pod?.spec?.nodeName
-    if (!nodeName) return otherNodes.some(isInMaintenance)
-
-    return otherNodes.some((node) => node.metadata.name === nodeName && isInMaintenance(node))
-  }
-
   // The drain replaces such a pod, and its node may be why it fails.
   const movesFirst = ({ pod }: PodFailure): boolean => {
     if (!pod || isPodTerminating(pod)) return false
@@ -122,7 +123,7 @@ export const isBlockedForGood = (
   }
 
   const stuckCount = failures.filter(
-    (failure) => isStuck(failure) && !awaitsNode(failure) && !movesFirst(failure),
+    (failure) => isStuck(failure) && !awaitsNode(failure, otherNodes) && !movesFirst(failure),
   ).length
   return stuckCount > 0 && failures.length - stuckCount < missing
 }

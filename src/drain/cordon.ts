@@ -17,7 +17,7 @@ export interface Node extends KubernetesObject {
     allocatable?: Record<string, string>
     conditions?: { type: string; status: string; reason?: string }[]
     addresses?: { type: string; address: string }[]
-    nodeInfo?: { bootID?: string }
+    nodeInfo?: { bootID?: string; kubeletVersion?: string }
   }
 }
 

@@ -17,13 +17,13 @@ import { changeTaint } from './taints.js'
  * This taint keeps DaemonSet pods off a node, except those that tolerate all taints, such as
  * kube-proxy and network plugins.
  */
-const taintKey = 'quorate.dev/away'
+export const awayTaintKey = 'quorate.dev/away'
 const timeoutMs = 60_000
 
 /** Whether a reboot deletes this pod of a DaemonSet. */
 export const isDeletedBeforeReboot = (pod: Pod): boolean =>
   getControllerRef(pod)?.kind === 'DaemonSet' &&
-  !tolerates(pod, { key: taintKey, effect: 'NoExecute' })
+  !tolerates(pod, { key: awayTaintKey, effect: 'NoExecute' })
 
 /**
  * Stops DaemonSet pods, such as an ingress controller, before their drained node shuts down.
@@ -40,7 +40,7 @@ export const terminateDaemonPods = async (access: ApiAccess, name: string): Prom
 
   // NoExecute would also delete the pods that the drain left on the node. NoSchedule only keeps a
   // DaemonSet from replacing its pod, which must then be deleted explicitly.
-  const taint = { key: taintKey, effect: pods.some(isMovable) ? 'NoSchedule' : 'NoExecute' }
+  const taint = { key: awayTaintKey, effect: pods.some(isMovable) ? 'NoSchedule' : 'NoExecute' }
   await queryApiServer(access, (client) => changeTaint(client, name, taint, true))
 
   const mustStop = (pod: Pod): boolean =>
@@ -71,8 +71,8 @@ export const terminateDaemonPods = async (access: ApiAccess, name: string): Prom
 /** Allows DaemonSets to start their pods again. */
 export const admitDaemonPods = (access: ApiAccess, name: string): Promise<void> =>
   queryApiServer(access, (client) =>
-    changeTaint(client, name, { key: taintKey, effect: 'NoExecute' }, false),
+    changeTaint(client, name, { key: awayTaintKey, effect: 'NoExecute' }, false),
   )
 
 export const hasAwayTaint = ({ spec }: Node): boolean =>
-  spec?.taints?.some((taint) => taint.key === taintKey) === true
+  spec?.taints?.some((taint) => taint.key === awayTaintKey) === true

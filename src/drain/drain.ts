@@ -41,7 +41,7 @@ export interface DrainOptions extends DrainIntent {
   /** Called if the drain has to wait before it begins. */
   onWait?: (waitingFor: string) => void
   /** Runs last before the first change. It can refuse the drain, or add to the pods that stay. */
-  prepare?: (assessment: DrainAssessment) => Promise<void>
+  prepare?: (assessment: DrainAssessment, deadlineMs: number) => Promise<void>
   /** Runs after the pods have moved. If it throws, the drain has failed. */
   verify?: (remainingMs: number) => Promise<void>
 }
@@ -175,6 +175,7 @@ const emptyNode = async (
   node: string,
   { kept, stranded }: DrainAssessment,
   options: DrainOptions,
+  deadlineMs: number,
 ): Promise<DrainResult> => {
   const { withinMs = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
   const clock = access.clock ?? realClock
@@ -300,11 +301,12 @@ const emptyNode = async (
   const retryOptions = {
     waitsFor: null,
     everyMs: evictionIntervalMs,
-    withinMs,
+    withinMs: deadlineMs - startedMs,
     signal: access.signal,
     clock,
   }
-  const getLimitMs = (): number => options.withinMs ?? lastProgress.atMs + stallLimitMs - startedMs
+  const getLimitMs = (): number =>
+    (options.withinMs === undefined ? lastProgress.atMs + stallLimitMs : deadlineMs) - startedMs
 
   return whileWaiting({ waitsFor: () => waitingFor, withinMs: getLimitMs }, () =>
     until(retryOptions, attempt, () => throwTimeout(withinMs)),
@@ -378,11 +380,12 @@ export const drainNode = async (
     const assessment = await waitForTurn(access, node, options, options.onWait ?? (() => {}))
     requireDrainable(assessment, options.acceptLoss)
     if (!options.acceptLoss) await requireRecreatablePods(access, node, assessment)
-    await options.prepare?.(assessment)
+
+    const deadlineMs = clock.nowMs() + (options.withinMs ?? Number.POSITIVE_INFINITY)
+    await options.prepare?.(assessment, deadlineMs)
 
     isOwnCordon = await cordon(access, node, reason)
-    const deadlineMs = clock.nowMs() + (options.withinMs ?? Number.POSITIVE_INFINITY)
-    result = await emptyNode(access, node, assessment, options)
+    result = await emptyNode(access, node, assessment, options, deadlineMs)
     if (result.held.length === 0) await options.verify?.(deadlineMs - clock.nowMs())
   } catch (error) {
     endTurn(access, node)

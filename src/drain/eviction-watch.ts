@@ -4,6 +4,7 @@ import { realClock } from '../base/clock.js'
 import { ProblemError } from '../model/problem.js'
 import type { ApiAccess } from './access.js'
 import {
+  awaitsNode,
   type BlockedEviction,
   findBlockedEvictions,
   isBlockedForGood,
@@ -29,6 +30,8 @@ export const watchRefusedEvictions = (
 ): ((refusedPods: readonly Pod[]) => Promise<BlockedEviction[]>) => {
   const clock = access.clock ?? realClock
   const findStuck = trackStuckPods(clock)
+  /** The pods that have waited for a node, so that their age proves nothing. */
+  const delayedUids = new Set<string | undefined>()
   let evictions: BlockedEviction[] = []
   let nextLookMs = 0
 
@@ -40,13 +43,21 @@ export const watchRefusedEvictions = (
     nextLookMs = clock.nowMs() + intervalMs
     evictions = findBlockedEvictions(workloads, refusedPods, stranded)
 
-    const stuck = findStuck(evictions.flatMap(({ failures }) => failures))
     const otherNodes = workloads.nodes.filter(({ metadata }) => metadata.name !== node)
+    const failures = evictions.flatMap((eviction) => eviction.failures)
+    const delayed = failures.filter((failure) => awaitsNode(failure, otherNodes))
+    for (const { pod } of delayed) delayedUids.add(pod?.metadata.uid)
+
+    const stuck = findStuck(failures.filter((failure) => !delayed.includes(failure)))
 
     for (const eviction of evictions) {
       const isMoving = getEvictedApplications(access).has(getApplicationName(eviction.pod))
-      const isStuck = (failure: PodFailure): boolean =>
-        stuck.includes(failure) || (!isMoving && isOverdue(failure, eviction))
+      const isStuck = (failure: PodFailure): boolean => {
+        if (stuck.includes(failure)) return true
+        if (isMoving || delayedUids.has(failure.pod?.metadata.uid)) return false
+
+        return isOverdue(failure, eviction)
+      }
 
       if (isBlockedForGood(eviction, otherNodes, isStuck)) {
         throw new ProblemError(toEvictionProblem(eviction))

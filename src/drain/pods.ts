@@ -137,7 +137,7 @@ export const listContainers = ({ spec }: Pod): Container[] => [
   ...(spec?.containers ?? []),
 ]
 
-const isMirrorPod = ({ metadata }: Pod): boolean =>
+export const isMirrorPod = ({ metadata }: Pod): boolean =>
   metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /** False for a pod that finishes by itself, as in a Job, and for a static pod. */

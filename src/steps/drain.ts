@@ -13,7 +13,7 @@ import { requireOtherZonesInUse } from '../drain/zones.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import type { StepContext } from './context.js'
 import { unfence } from './fence.js'
-import { movePods, withDrainLosses } from './move-pods.js'
+import { listEarlierNodes, movePods, withDrainLosses } from './move-pods.js'
 import { adoptedStamp, stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
@@ -60,10 +60,14 @@ export const drainForUpgrade: StepWork = {
     const isResumed = files[drainedStamp] !== undefined
     const reason = isResumed ? `${change}; begun before` : change
 
+    const changesFirst = ({ metadata, status }: Node): boolean =>
+      listEarlierNodes(ctx, machine).includes(metadata.name) &&
+      status?.nodeInfo?.kubeletVersion !== ctx.cluster.kubernetesVersion
+
     return withDrainLosses(
       ctx,
       machine,
-      { kind: 'upgrade' },
+      { kind: 'upgrade', changesFirst },
       { state: 'todo', reason, interrupts: ['kubelet'] },
     )
   },

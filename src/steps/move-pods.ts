@@ -1,5 +1,6 @@
 // Runs a drain (src/drain) as part of a step, and reports its progress and warnings as events.
 
+import { groupBy } from '../base/group-by.js'
 import {
   assessDrain,
   type DrainAssessment,
@@ -12,6 +13,7 @@ import { terminateDaemonPods } from '../drain/daemon-pods.js'
 import { type DrainOptions, type DrainResult, drainNode, requireDrainable } from '../drain/drain.js'
 import { getApplicationName, podName } from '../drain/pods.js'
 import { reportPods } from '../drain/report-pods.js'
+import { controlPlanes, nodes } from '../model/cluster.js'
 import { recordApplications, requireApplications } from './applications/guard.js'
 import { findImageLosses, reviewImages } from './applications/images.js'
 import { listRecordedNames } from './applications/record.js'
@@ -28,6 +30,15 @@ export const warnAbout = (
   if (names.length === 0) return
 
   emit({ type: 'note', level: 'warning', text: `${message}: ${names.join(', ')}`, machine })
+}
+
+/** The nodes that a rollout usually reaches before `node`: control planes, then zone by zone. */
+export const listEarlierNodes = ({ cluster }: StepContext, node: string): string[] => {
+  const workers = nodes(cluster).filter(({ roles }) => !roles.includes('control-plane'))
+  const zones = groupBy(workers, ({ zone }) => zone).values()
+  const names = [controlPlanes(cluster), ...zones].flat().map(({ name }) => name)
+
+  return names.slice(0, names.indexOf(node))
 }
 
 const emptyDirNote = 'deletes the emptyDir data of these pods'
@@ -94,8 +105,9 @@ export const withDrainLosses = async (
 const requireImages = async (
   ctx: StepContext,
   { lastReplicas, pods, kept }: DrainAssessment,
+  deadlineMs: number,
 ): Promise<void> => {
-  const losses = await findImageLosses(ctx, lastReplicas)
+  const losses = await findImageLosses(ctx, lastReplicas, deadlineMs)
   requireDrainable({ losses, obstacles: [] }, ctx.acceptLoss)
 
   const applications = losses.map(({ application }) => application)
@@ -119,9 +131,9 @@ export const movePods = async (
   const { kind } = options
   const staysAway = !returnsToService(kind)
 
-  const prepare = async (assessment: DrainAssessment): Promise<void> => {
+  const prepare = async (assessment: DrainAssessment, deadlineMs: number): Promise<void> => {
     const evictsAnyway = ctx.acceptLoss && staysAway
-    if (!evictsAnyway) await requireImages(ctx, assessment)
+    if (!evictsAnyway) await requireImages(ctx, assessment, deadlineMs)
 
     // The baseline of an upgrade is part of its smoke test.
     if (kind !== 'upgrade') await recordApplications(ctx, node)

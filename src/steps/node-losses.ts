@@ -8,6 +8,7 @@ import {
   getApplicationName,
   getControllerRef,
   isFinished,
+  isMirrorPod,
   isPodTerminating,
   type Pod,
   tolerates,
@@ -44,9 +45,6 @@ const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, P
     ]),
   )
 }
-
-export const isMirrorPod = ({ metadata }: Pod): boolean =>
-  metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /** A toleration with tolerationSeconds only delays the eviction. */
 const toleratesForever = (pod: Pod, taint: Taint): boolean => {

@@ -15,13 +15,20 @@ import { endTurn } from '../drain/turn.js'
 import { prepareToStopAfterApiServer, requireQuorumWithoutMember } from '../etcd/stop.js'
 import { readBootId } from '../machine/boot-id.js'
 import { guestScript } from '../machine/guest-script.js'
-import { nodes } from '../model/cluster.js'
+import { controlPlanes, etcdMachines, nodes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { applicationsPendingReason, requireApplications } from './applications/guard.js'
 import { getApplicationRecord } from './applications/record.js'
 import type { StepContext } from './context.js'
-import { movePods, stopDaemonPods, warnAbout, withDrainLosses } from './move-pods.js'
+import { type ComponentNeed, unlessComponentsFail } from './diagnosis/watch.js'
+import {
+  listEarlierNodes,
+  movePods,
+  stopDaemonPods,
+  warnAbout,
+  withDrainLosses,
+} from './move-pods.js'
 import type { StepStatus, StepWork } from './step.js'
 import { renderStopServingScript, stopServingTimeoutMs } from './stop-serving.js'
 import { listProvidedServices } from './units.js'
@@ -168,9 +175,19 @@ const waitForServices = (ctx: StepContext, machine: string): Promise<true> =>
     },
   )
 
-const waitForKubelet = (ctx: StepContext, machine: string): Promise<true> =>
+/** The components that have to start after a node's boot. */
+export const listBootNeeds = ({ cluster }: StepContext, machine: string): ComponentNeed[] => {
+  const isStacked = [controlPlanes(cluster), etcdMachines(cluster)].every((machines) =>
+    machines.some(({ name }) => name === machine),
+  )
+  const checkIds = isStacked ? ['nodes/ready', 'control-plane/ready'] : ['nodes/ready']
+
+  return checkIds.map((checkId) => ({ machines: [machine], checkId, isStarting: true }))
+}
+
+const waitForKubelet = (ctx: StepContext, machine: string, signal: AbortSignal): Promise<true> =>
   waitUntil(
-    ctx,
+    { ...ctx, signal },
     // If this machine has the only API server, it can take minutes until it responds.
     {
       waitsFor: `Node ${machine} to become ready`,
@@ -228,7 +245,15 @@ const observeReboot = async (
   if (bootState === 'unreachable') return { state: 'todo', reason: 'does not respond', interrupts }
 
   const status: StepStatus = { state: 'todo', reason: 'not rebooted yet', interrupts }
-  return isNode(ctx, machine) ? withDrainLosses(ctx, machine, { kind: 'reboot' }, status) : status
+  if (!isNode(ctx, machine)) return status
+
+  const changesFirst = (other: Node): boolean => {
+    const { name } = other.metadata
+    const isDue = name in request.before && other.status?.nodeInfo?.bootID === request.before[name]
+    return isDue && listEarlierNodes(ctx, machine).includes(name)
+  }
+
+  return withDrainLosses(ctx, machine, { kind: 'reboot', changesFirst }, status)
 }
 
 const prepareReboot = async (ctx: StepContext, machine: string): Promise<string[]> => {
@@ -341,13 +366,15 @@ const runReboot = async (
   if (!isNode(ctx, machine)) return
 
   reportProgress(2, 'starts its services')
-  await waitForKubelet(ctx, machine)
+  await unlessComponentsFail(ctx, listBootNeeds(ctx, machine), (signal) =>
+    waitForKubelet(ctx, machine, signal),
+  )
   if (needsServices) await waitForServices(ctx, machine)
 
   await acceptPodsAgain(ctx, machine)
   endTurn(ctx, machine)
   await reportDeletedPods(ctx, machine, remainingPods)
-  await requireApplications(ctx, machine)
+  await requireApplications(ctx, machine, { mayStayCordoned: true })
 }
 
 /**

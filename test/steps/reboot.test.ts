@@ -9,7 +9,7 @@ import { expandStages } from '../../src/plan/expand.js'
 import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { planRollout } from '../../src/plan/rollout.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { buildRebootWork } from '../../src/steps/reboot.js'
+import { buildRebootWork, listBootNeeds } from '../../src/steps/reboot.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 const cluster = defaultCluster()
@@ -319,4 +319,30 @@ it('reboots machines with the API one at a time, the etcd leader and the holder 
       (batch) => batch.gate.includes('nodes/ready') && batch.gate.includes('virtual-ip/one-holder'),
     ),
   ).toBe(true)
+})
+
+it.each([
+  ['w-2', ['w-1', 'w-2'], 'todo'],
+  ['w-2', ['w-2'], 'blocked'],
+  ['w-1', ['w-1', 'w-2'], 'blocked'],
+])('with a replica stuck on the other worker, %s of %j is %s', async (name, targets, state) => {
+  const conditions = [{ type: 'Ready', status: 'False', lastTransitionTime: '2020-01-01' }]
+  model.run('web', { replicas: 2, kind: 'ReplicaSet', unreadyStatus: { conditions } }, [
+    'w-1',
+    'w-2',
+  ])
+  model.protect('web', 1)
+  model.pods.get(name === 'w-1' ? 'web-2' : 'web-1').readyAtMs = Number.POSITIVE_INFINITY
+  for (const { status } of model.nodes.values()) status.nodeInfo = { bootID: 'first' }
+
+  const before = Object.fromEntries(targets.map((target) => [target, 'first']))
+
+  expect(await buildRebootWork({ before }).observe(context(), name)).toMatchObject({ state })
+})
+
+it.each([
+  ['w-1', ['nodes/ready']],
+  ['cp-1', ['nodes/ready', 'control-plane/ready']],
+])('%s needs the components of %j after its boot', (name, checkIds) => {
+  expect(listBootNeeds(context(), name).map(({ checkId }) => checkId)).toEqual(checkIds)
 })

@@ -28,7 +28,13 @@ type StatusCounter =
   | 'desiredNumberScheduled'
 
 export interface Workload extends KubernetesObject {
-  spec?: { replicas?: number; progressDeadlineSeconds?: number; template?: Pod }
+  spec?: {
+    replicas?: number
+    progressDeadlineSeconds?: number
+    template?: Pod
+    paused?: boolean
+    updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } }
+  }
   status?: Partial<Record<StatusCounter, number>>
 }
 
@@ -57,14 +63,23 @@ export const hashPodTemplate = ({ spec = {} }: Workload): string =>
 export const listNamespacePods = async (client: NodeClient, namespace: string): Promise<Pod[]> =>
   (await client.list<Pod>(`/api/v1/namespaces/${namespace}/pods`)).items
 
-const isRollingOut = ({ apiVersion, kind, metadata, spec, status = {} }: Workload): boolean => {
+/** Whether the controller is replacing pods by itself. */
+export const isRollingOut = ({
+  apiVersion,
+  kind,
+  metadata,
+  spec,
+  status = {},
+}: Workload): boolean => {
   if (apiVersion !== 'apps/v1' || kind === 'ReplicaSet') return false
+  if (spec?.paused || spec?.updateStrategy?.type === 'OnDelete') return false
 
   const { observedGeneration = 0, updatedReplicas, updatedNumberScheduled = 0 } = status
   const desired = spec?.replicas ?? status.desiredNumberScheduled ?? 0
+  const partition = spec?.updateStrategy?.rollingUpdate?.partition ?? 0
   const updated = updatedReplicas ?? updatedNumberScheduled
 
-  return observedGeneration < Number(metadata.generation) || updated < desired
+  return observedGeneration < Number(metadata.generation) || updated < desired - partition
 }
 
 const isTestPod = (pod: Pod): boolean =>

@@ -4,6 +4,7 @@ import { memo } from '../../base/memo.js'
 import type { NodeClient } from '../../drain/access.js'
 import { describePodFailures } from '../../drain/blocked-evictions.js'
 import { type Node, nodePath } from '../../drain/cordon.js'
+import { awayTaintKey } from '../../drain/daemon-pods.js'
 import {
   getApplicationName,
   isFinished,
@@ -56,7 +57,10 @@ const belongsOnNode = async (client: NodeClient, template: Pod, name: string): P
   const { nodeSelector = {}, affinity } = template.spec ?? {}
   const nodeAffinity = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
   const userTaints = (node.spec?.taints ?? []).filter(
-    ({ key, effect }) => effect !== 'PreferNoSchedule' && !key.startsWith('node.kubernetes.io/'),
+    ({ key, effect }) =>
+      effect !== 'PreferNoSchedule' &&
+      key !== awayTaintKey &&
+      !key.startsWith('node.kubernetes.io/'),
   )
 
   return (

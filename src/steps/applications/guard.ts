@@ -2,6 +2,7 @@
 
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import type { Node } from '../../drain/cordon.js'
+import { baseStartMs } from '../../drain/start-time.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
 import { type Application, listNodeApplications } from './baseline.js'
@@ -38,6 +39,9 @@ const warn = (ctx: Context, machine: string, topic: string, degraded: Degradatio
   const text = `${topic}: ${describeDegradations(degraded)}`
   ctx.emit({ type: 'note', level: 'warning', text, machine })
 }
+
+export const warnAboutUnplaced = (ctx: Context, machine: string, degraded: Degradation[]): void =>
+  warn(ctx, machine, 'until another node fits', degraded)
 
 const compare = (ctx: Context, node: string, baseline: Application[]): Promise<Degradation[]> =>
   queryApiServer(ctx, (client) => findDegradedApplications(client, node, baseline))
@@ -121,14 +125,18 @@ export const requireApplications = async (
   const recorded = getBaselines(ctx).get(node) ?? (await resumeRecord(ctx, node))
   if (!recorded) return
 
-  const awaited = ctx.acceptLoss && !waitsForAll ? recorded.filter(isDaemonSet) : recorded
-  const recovery = await waitForApplications(ctx, node, awaited, options)
+  const isBrief = ctx.acceptLoss && !waitsForAll
+  const awaited = isBrief ? recorded.filter(isDaemonSet) : recorded
+  const { withinMs: limitMs = Number.POSITIVE_INFINITY } = options
+  const withinMs = isBrief ? Math.min(limitMs, baseStartMs) : limitMs
+
+  const recovery = await waitForApplications(ctx, node, awaited, { ...options, withinMs })
   await warnAboutPreemptions(ctx, node, recorded)
 
   if (ctx.acceptLoss) {
     warn(ctx, node, 'not waiting, because losses are accepted', await compare(ctx, node, recorded))
   } else if (recovery.outcome === 'ready') {
-    warn(ctx, node, 'until another node fits', recovery.degraded)
+    warnAboutUnplaced(ctx, node, recovery.degraded)
   } else {
     await writeApplicationRecord(ctx, node, recovery.degraded.map(toPendingApplication))
     if (recovery.outcome === 'starting') throw buildStartingError(node, recovery)

@@ -176,6 +176,7 @@ export const reviewImages = async (
 export const findImageLosses = async (
   ctx: StepContext,
   replicas: readonly MovingReplica[],
+  deadlineMs: number,
 ): Promise<Loss[]> => {
   const state = getSharedState(ctx)
   state.cleanUp ??= deletePullPods(ctx)
@@ -186,8 +187,8 @@ export const findImageLosses = async (
   await mapWithConcurrency(tests, parallelTests, async (test) => {
     if (losses.length > 0 && !ctx.acceptLoss) return
 
-    const result = await runPullTest(ctx, test)
-    if (result.state === 'pulled') return
+    const result = await runPullTest(ctx, test, deadlineMs)
+    if (result.state === 'pulled' || result.state === 'dropped') return
 
     if (ctx.acceptLoss) ctx.emit({ type: 'note', level: 'warning', text: result.reason })
     if (result.state === 'failed' || !ctx.acceptLoss) losses.push(toLoss(test.pod, result.reason))

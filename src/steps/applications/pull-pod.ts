@@ -2,12 +2,12 @@
 // pulls an image before it resolves the container's environment, which needs a missing ConfigMap.
 
 import { realClock } from '../../base/clock.js'
-import { describeError } from '../../base/describe-error.js'
 import { sha256 } from '../../base/sha256.js'
 import { until } from '../../base/until.js'
 import { ApiError } from '../../client/kubernetes-error.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
+import { isInMaintenance, type Node, nodePath } from '../../drain/cordon.js'
 import { type Container, isFinished, type Pod, podName, pullTestLabel } from '../../drain/pods.js'
 import { baseStartMs, preparationMs } from '../../drain/start-time.js'
 import { trackStuckPods } from '../../drain/stuck-pods.js'
@@ -15,6 +15,7 @@ import { readPodFailures } from '../../observe/pod-failures.js'
 import { dryRunCreate } from '../../observe/restrictions.js'
 import { probeNamespace } from '../../render/probe.js'
 import type { StepContext } from '../context.js'
+import { removeTestPod } from '../remove-test-pod.js'
 
 export interface PullTest {
   /** The pod whose replacement needs the images. */
@@ -139,26 +140,32 @@ const withoutPulledContainers = (pod: Pod): Pod | undefined => {
   return { ...pod, status: { ...pod.status, containerStatuses } }
 }
 
-const removePod = async (ctx: Context, pod: KubernetesObject): Promise<void> => {
-  const { signal: _, ...uncancellableCtx } = ctx
-
-  try {
-    await queryApiServer(uncancellableCtx, (client) => client.delete(getPath(pod), { graceMs: 0 }))
-  } catch (error) {
-    const text = `the pod ${podName(pod)} is left: ${describeError(error)}`
-    ctx.emit({ type: 'note', level: 'warning', text })
-  }
+/** Such a node gets no replacement pod, and its drain or reboot ends the test pod. */
+const hasEnteredMaintenance = async (client: NodeClient, test: PullTest): Promise<boolean> => {
+  const node = await client.find<Node>(nodePath(test.node))
+  return node !== undefined && isInMaintenance(node)
 }
 
-/** `rejected`: the pod did not get as far as a pull. */
-type PullResult = { state: 'pulled' } | { state: 'failed' | 'rejected'; reason: string }
+/** `rejected`: the pod did not get as far as a pull. `dropped`: the result no longer matters. */
+type PullResult =
+  | { state: 'pulled' }
+  | { state: 'dropped' }
+  | { state: 'failed' | 'rejected'; reason: string }
 
-const waitForPull = (ctx: Context, test: PullTest, path: string): Promise<PullResult> => {
+const waitForPull = (
+  ctx: Context,
+  test: PullTest,
+  path: string,
+  deadlineMs: number,
+): Promise<PullResult> => {
   const { signal, clock = realClock } = ctx
   const findStuck = trackStuckPods(clock)
   const startedMs = clock.nowMs()
+  const withinMs = Math.min(preparationMs, deadlineMs - startedMs)
 
   const inspect = async (client: NodeClient): Promise<PullResult | undefined> => {
+    if (await hasEnteredMaintenance(client, test)) return { state: 'dropped' }
+
     const pod = await client.find<Pod>(path)
     if (!pod || isFinished(pod)) {
       return { state: 'rejected', reason: pod?.status?.message ?? 'the test pod was deleted' }
@@ -180,13 +187,16 @@ const waitForPull = (ctx: Context, test: PullTest, path: string): Promise<PullRe
 
   const waitsFor = `${test.node} to pull ${listImages(test)}, for pod ${podName(test.pod)}`
   return until<PullResult>(
-    { waitsFor, everyMs: 500, withinMs: preparationMs, signal, clock },
+    { waitsFor, everyMs: 500, withinMs, signal, clock },
     () => queryApiServer(ctx, inspect),
     () => ({ state: 'failed', reason: `${test.node} is still pulling ${listImages(test)}` }),
   )
 }
 
-const tryPull = async (ctx: Context, test: PullTest): Promise<PullResult> => {
+const tryPull = async (ctx: Context, test: PullTest, deadlineMs: number): Promise<PullResult> => {
+  const isAway = await queryApiServer(ctx, (client) => hasEnteredMaintenance(client, test))
+  if (isAway) return { state: 'dropped' }
+
   const manifest = await queryApiServer(ctx, (client) => findAdmittedManifest(client, test))
   if (typeof manifest === 'string') return { state: 'rejected', reason: manifest }
 
@@ -196,21 +206,25 @@ const tryPull = async (ctx: Context, test: PullTest): Promise<PullResult> => {
       ctx,
       async (client) => (await client.find(path)) ?? client.create(manifest),
     )
-    return await waitForPull(ctx, test, path)
+    return await waitForPull(ctx, test, path, deadlineMs)
   } catch (error) {
     if (error instanceof ApiError) return { state: 'rejected', reason: error.text }
     throw error
   } finally {
-    await removePod(ctx, manifest)
+    await removeTestPod(ctx, manifest)
   }
 }
 
 /** Pulls the images to the node. */
-export const runPullTest = (ctx: Context, test: PullTest): Promise<PullResult> => {
+export const runPullTest = (
+  ctx: Context,
+  test: PullTest,
+  deadlineMs: number,
+): Promise<PullResult> => {
   let cause = ''
 
   const attempt = async (): Promise<PullResult | undefined> => {
-    const result = await tryPull(ctx, test)
+    const result = await tryPull(ctx, test, deadlineMs)
     if (result.state !== 'rejected') return result
 
     cause = result.reason

@@ -5,6 +5,7 @@ import { realClock } from '../../base/clock.js'
 import { discardError } from '../../base/trace.js'
 import { whileWaiting } from '../../base/waiting.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
+import { isCordoned, type Node, nodePath } from '../../drain/cordon.js'
 import { getGracePeriodMs, isPodTerminating } from '../../drain/pods.js'
 import {
   baseStartMs,
@@ -29,6 +30,8 @@ export interface Recovery {
 export interface RecoveryOptions {
   /** The node gets no pods again: it stays drained, or leaves the cluster. */
   staysAway?: boolean
+  /** The command has removed its own cordon. With the user's, the node stays away. */
+  mayStayCordoned?: boolean
   /** The user's time limit. */
   withinMs?: number
 }
@@ -100,7 +103,11 @@ export const waitForApplications = (
   access: ApiAccess,
   node: string,
   baseline: readonly Application[],
-  { staysAway, withinMs: limitMs = Number.POSITIVE_INFINITY }: RecoveryOptions = {},
+  {
+    staysAway,
+    mayStayCordoned,
+    withinMs: limitMs = Number.POSITIVE_INFINITY,
+  }: RecoveryOptions = {},
 ): Promise<Recovery> => {
   const { signal, clock = realClock } = access
   const startedMs = clock.nowMs()
@@ -124,10 +131,19 @@ export const waitForApplications = (
     seenProgress.add(progress)
   }
 
+  const isNodeAway = async (client: NodeClient): Promise<boolean> => {
+    if (staysAway) return true
+    if (!mayStayCordoned) return false
+
+    const current = await client.find<Node>(nodePath(node))
+    return current !== undefined && isCordoned(current)
+  }
+
   const evaluate = async (client: NodeClient): Promise<Recovery | undefined> => {
     const degraded = await findDegradedApplications(client, node, baseline)
+    const isAway = degraded.some(onlyLacksNode) && (await isNodeAway(client))
     lastResponseMs = clock.nowMs()
-    pending = degraded.filter((degradation) => !(staysAway && onlyLacksNode(degradation)))
+    pending = degraded.filter((degradation) => !(isAway && onlyLacksNode(degradation)))
     if (pending.length === 0) return { outcome: 'ready', degraded }
 
     // A pod may need another node of the same batch.

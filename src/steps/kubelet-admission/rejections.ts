@@ -3,12 +3,12 @@
 
 import { parseMilliValue, toMebibytes } from '../../base/quantity.js'
 import type { Node } from '../../drain/cordon.js'
-import { isFinished, isPodTerminating, type Pod, tolerates } from '../../drain/pods.js'
+import { isFinished, isMirrorPod, isPodTerminating, type Pod, tolerates } from '../../drain/pods.js'
 import { getPodRequests } from '../../drain/requests.js'
 import { matchesNodeSelector } from '../../drain/selectors.js'
 import { formatTaint } from '../../model/node.js'
 import { probeNamespace } from '../../render/probe.js'
-import { type Eviction, isMirrorPod } from '../node-losses.js'
+import type { Eviction } from '../node-losses.js'
 import { type KubeletSettings, predictAllocatable } from './allocatable.js'
 
 /** From this priority on, the kubelet terminates other pods to make room. */

@@ -5,9 +5,14 @@ import { ProblemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import type { Application } from '../applications/baseline.js'
 import { describeDegradation } from '../applications/degraded.js'
-import { warnAboutPreemptions } from '../applications/guard.js'
+import { warnAboutPreemptions, warnAboutUnplaced } from '../applications/guard.js'
 import { readApplicationRecord, writeApplicationRecord } from '../applications/record.js'
-import { buildStartingError, type Recovery, waitForApplications } from '../applications/recovery.js'
+import {
+  buildStartingError,
+  type Recovery,
+  type RecoveryOptions,
+  waitForApplications,
+} from '../applications/recovery.js'
 import type { StepContext } from '../context.js'
 
 /**
@@ -18,12 +23,13 @@ export const findApplicationRegressions = async (
   ctx: StepContext,
   machine: string,
   { applications = [] }: { applications?: Application[] | undefined },
+  options: RecoveryOptions = {},
 ): Promise<string[]> => {
   if (ctx.acceptLoss || applications.length === 0) return []
 
   let recovery: Recovery
   try {
-    recovery = await waitForApplications(ctx, machine, applications)
+    recovery = await waitForApplications(ctx, machine, applications, options)
   } catch (error) {
     ctx.signal?.throwIfAborted()
     return [`the API does not respond: ${describeError(error)}`]
@@ -37,6 +43,7 @@ export const findApplicationRegressions = async (
     throw buildStartingError(machine, recovery)
   }
 
+  warnAboutUnplaced(ctx, machine, recovery.degraded)
   await warnAboutPreemptions(ctx, machine, applications)
 
   const record = await readApplicationRecord(ctx, machine)

@@ -11,7 +11,7 @@ import { markDrained } from '../drain.js'
 import { withPredictedLosses } from '../predicted-losses.js'
 import type { StepStatus, StepWork } from '../step.js'
 import { findApplicationRegressions } from './applications.js'
-import { dropExpired, writeRecord } from './expiry.js'
+import { dropExpired, recordIfFailing, writeRecord } from './expiry.js'
 import { findNewPodRegressions } from './new-pods.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
 import { binarySmokeTestPath as baselinePath } from './record.js'
@@ -35,11 +35,18 @@ const readBaseline = async (
   return dropExpired(ctx, machine, baselinePath, JSON.parse(record) as NodeBaseline)
 }
 
-const requireNoRegressions = (regressions: readonly string[], machine: string): void => {
-  if (regressions.length > 0) {
+const requireNoRegressions = (
+  ctx: StepContext,
+  machine: string,
+  baseline: NodeBaseline,
+  findRegressions: typeof findNodeRegressions,
+): Promise<void> =>
+  recordIfFailing(ctx, machine, baselinePath, { ...baseline, hasFailed: true }, async () => {
+    const regressions = await findRegressions(ctx, machine, baseline)
+    if (regressions.length === 0) return
+
     throw problemError('node-worse-with-programs', { reason: regressions.join('; ') }, { machine })
-  }
-}
+  })
 
 const needsBaseline = async (
   ctx: StepContext,
@@ -82,7 +89,7 @@ export const withBinarySmokeTest = (work: StepWork): StepWork => ({
     const baseline = await readBaseline(ctx, machine)
     if (!baseline) return
 
-    requireNoRegressions(await findNodeRegressions(ctx, machine, baseline), machine)
+    await requireNoRegressions(ctx, machine, baseline, findNodeRegressions)
     await clearSmokeTest(ctx, machine, baselinePath)
   },
 })
@@ -118,9 +125,12 @@ export const withWorkerSmokeTest = (uncordon: StepWork): StepWork => ({
       await uncordon.run(ctx, machine)
     }
 
-    requireNoRegressions([...bootRegressions, ...podRegressions], machine)
+    await requireNoRegressions(ctx, machine, baseline, async () => {
+      const regressions = [...bootRegressions, ...podRegressions]
+      if (regressions.length > 0) return regressions
 
-    requireNoRegressions(await findApplicationRegressions(ctx, machine, baseline), machine)
+      return findApplicationRegressions(ctx, machine, baseline, { mayStayCordoned: true })
+    })
     await clearSmokeTest(ctx, machine, baselinePath)
   },
 })

@@ -11,7 +11,7 @@ import type { PreviousFile } from '../edits/previous-files.js'
 import { type PendingStatus, withPredictedLosses } from '../predicted-losses.js'
 import { isPullFile } from '../pull-settings.js'
 import type { StepWork } from '../step.js'
-import { dropExpired, writeRecord } from './expiry.js'
+import { dropExpired, recordIfFailing, writeRecord } from './expiry.js'
 import { clearSmokeTest, isNodeWorking, isSmokeTestPending, observeUntilTested } from './pending.js'
 import { measurePulls } from './pulls.js'
 import type { SmokeTestRecord } from './record.js'
@@ -141,7 +141,10 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
         })
       }
 
-      const regressions = await findNodeRegressions(ctx, machine, record.baseline)
+      const failedRecord = { ...record, baseline: { ...record.baseline, hasFailed: true } }
+      const regressions = await recordIfFailing(ctx, machine, path, failedRecord, () =>
+        findNodeRegressions(ctx, machine, record.baseline),
+      )
       if (!restartsUnit(record.previous)) {
         if (regressions.length > 0) haveRegistriesFailed = true
         else registryChanges.set(machine, record.previous)

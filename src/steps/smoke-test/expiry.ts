@@ -1,14 +1,25 @@
 // A baseline describes the cluster at one moment. Long after an interrupted test, whatever has
 // broken since must not count against the change.
 
+import { discardError } from '../../base/trace.js'
 import { queryApiServer } from '../../drain/access.js'
 import type { Fleet } from '../../machine/fleet.js'
+import { ProblemError } from '../../model/problem.js'
+import { problemCodes } from '../../model/problem-codes.js'
 import type { StepContext } from '../context.js'
 import { listTargetsUnreachedByAll } from './connections.js'
 import type { NodeBaseline } from './regressions.js'
 import { warnUntested } from './testability.js'
 
 const lifetimeMinutes = 60
+
+/** What a test has found broken did break with the change, so it counts for longer. */
+const failedLifetimeHours = 24
+
+const failureCodes: readonly string[] = [
+  problemCodes['node-worse-with-programs'],
+  problemCodes['applications-still-starting'],
+]
 
 /** The records of the running command. They do not expire, however long a drain takes. */
 const ownRecords = new WeakMap<Fleet, Set<string>>()
@@ -26,15 +37,34 @@ export const writeRecord = async (
   ownRecords.set(fleet, (ownRecords.get(fleet) ?? new Set<string>()).add(`${machine}:${path}`))
 }
 
+/** Runs a test. If the node does not pass, `failedRecord` replaces the record at `path`. */
+export const recordIfFailing = async <T>(
+  ctx: StepContext,
+  machine: string,
+  path: string,
+  failedRecord: object,
+  test: () => Promise<T>,
+): Promise<T> => {
+  try {
+    return await test()
+  } catch (error) {
+    if (error instanceof ProblemError && failureCodes.includes(error.problem.code)) {
+      await writeRecord(ctx, machine, path, failedRecord).catch(discardError)
+    }
+    throw error
+  }
+}
+
 /** Uses the age of the file, so that only the machine's clock matters. */
 const isExpired = async (
   { fleet }: StepContext,
   machine: string,
   path: string,
+  minutes: number,
 ): Promise<boolean> => {
   if (ownRecords.get(fleet)?.has(`${machine}:${path}`)) return false
 
-  const { stdout } = await fleet.machine(machine).sh(`find ${path} -mmin +${lifetimeMinutes}`)
+  const { stdout } = await fleet.machine(machine).sh(`find ${path} -mmin +${minutes}`)
   return stdout.trim() === path
 }
 
@@ -48,9 +78,12 @@ export const dropExpired = async (
   path: string,
   baseline: NodeBaseline,
 ): Promise<NodeBaseline> => {
-  if (!(await isExpired(ctx, machine, path))) return baseline
+  const minutes = baseline.hasFailed ? failedLifetimeHours * 60 : lifetimeMinutes
+  if (!(await isExpired(ctx, machine, path, minutes))) return baseline
 
-  const reason = `its test was interrupted more than ${lifetimeMinutes} minutes ago`
+  const reason = baseline.hasFailed
+    ? `its test failed more than ${failedLifetimeHours} hours ago`
+    : `its test was interrupted more than ${lifetimeMinutes} minutes ago`
   warnUntested(ctx, machine, 'applications, image pulls and a reboot', reason)
   if (!baseline.unreached) return {}
 

@@ -14,6 +14,8 @@ import { warnUntested } from './testability.js'
 
 /** What works on a node before a change. Stored as JSON. A field is absent if it was not tested. */
 export interface NodeBaseline {
+  /** A test against this baseline has ended, and the node did not pass. */
+  hasFailed?: boolean
   /** What would fail at the next boot. */
   boot?: string[] | undefined
   /** The targets that a new pod does not reach. */

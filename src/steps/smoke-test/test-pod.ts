@@ -10,6 +10,7 @@ import { isFinished, listPodsOnNode, type Pod, podName } from '../../drain/pods.
 import { diagnosePod, type PodFailure, trackStuckPods } from '../../drain/stuck-pods.js'
 import { findLastEventMessage } from '../../features/addons/observe.js'
 import type { StepContext } from '../context.js'
+import { removeTestPod } from '../remove-test-pod.js'
 import { isRefusal, submitTestPod, testPodsPath } from './manifest.js'
 
 export interface TestFailure extends Pick<PodFailure, 'finalAfterMs' | 'crashes'> {
@@ -106,18 +107,6 @@ const createPoll = (ctx: StepContext, test: PodTest): (() => Promise<TestFailure
     })
 }
 
-const removePod = async (ctx: StepContext, pod: Pod): Promise<void> => {
-  const { signal: _, ...uncancellableCtx } = ctx
-  const path = `${testPodsPath}/${pod.metadata.name}`
-
-  try {
-    await queryApiServer(uncancellableCtx, (client) => client.delete(path, { graceMs: 0 }))
-  } catch (error) {
-    const text = `the pod ${podName(pod)} is left: ${describeError(error)}`
-    ctx.emit({ type: 'note', level: 'warning', text })
-  }
-}
-
 /** The key is the subject, so that a failure continues in the replacement of a terminated pod. */
 const toPodFailure = ({ key, message, finalAfterMs, crashes }: TestFailure): PodFailure => ({
   kind: 'failed',
@@ -148,5 +137,5 @@ export const runTestPod = (ctx: StepContext, test: PodTest): Promise<TestFailure
     { everyMs: 400, withinMs, signal, clock, waitsFor },
     attempt,
     () => failures,
-  ).finally(() => removePod(ctx, manifest))
+  ).finally(() => removeTestPod(ctx, manifest))
 }

@@ -1,4 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest'
+import { cordon, uncordon } from '../../../src/drain/cordon.js'
+import { watchRefusedEvictions } from '../../../src/drain/eviction-watch.js'
+import { isRollingOut } from '../../../src/steps/applications/baseline.js'
+import { findDegradedApplications } from '../../../src/steps/applications/degraded.js'
+import { recordApplications, requireApplications } from '../../../src/steps/applications/guard.js'
 import { waitForApplications } from '../../../src/steps/applications/recovery.js'
 import { movePods, previewDrain } from '../../../src/steps/move-pods.js'
 import { findApplicationRegressions } from '../../../src/steps/smoke-test/applications.js'
@@ -255,4 +260,109 @@ it("the plan and the run name the emptyDirs of the user's pods", async () => {
   expect(await preview()).toEqual({ losses: [], obstacles: [], notes: [note] })
   await drain()
   expect(notes).toEqual([note])
+})
+
+it.each([
+  [{}, true],
+  [{ paused: true }, false],
+  [{ updateStrategy: { type: 'OnDelete' } }, false],
+  [{ updateStrategy: { rollingUpdate: { partition: 2 } } }, false],
+  [{ updateStrategy: { rollingUpdate: { partition: 1 } } }, true],
+])('a workload with %j and one of three pods updated rolls out: %s', (spec, expected) => {
+  const workload = { apiVersion: 'apps/v1', metadata: {}, spec: { replicas: 3, ...spec } }
+
+  expect(isRollingOut({ ...workload, status: { updatedReplicas: 1 } })).toBe(expected)
+})
+
+it('a pod gets its time again when its node returns from maintenance', async () => {
+  runWeb({ unreadyStatus: { ...startingFor(900), ...unpullable } }, ['w-1', 'w-2'])
+  breakPods('web-2')
+  const watch = watchRefusedEvictions(model.access, 'w-1', new Set())
+  const { items } = await model.client.list('/api/v1/pods')
+  const lookLater = () => {
+    model.advance(60_000)
+    return watch(items.slice(0, 1))
+  }
+
+  await cordon(model.access, 'w-2', 'reboot')
+  await lookLater()
+  await uncordon(model.access, 'w-2', 'reboot')
+
+  expect(await lookLater()).toHaveLength(1)
+  await expect(lookLater()).rejects.toMatchObject(failure('Q4421', /web-2/))
+})
+
+it.each([
+  ['quorate.dev/away', 1],
+  ['dedicated', 0],
+])('a node with the taint %s lacks %i DaemonSets', async (key, count) => {
+  model.addNode('w-1', [{ key, effect: 'NoExecute' }])
+  runWeb({ kind: 'DaemonSet', controllerSpec: { template: {} } }, ['w-2'])
+  const baseline = [{ name: 'DaemonSet default/web', path: '/web', readyHere: 1, ready: 2 }]
+
+  expect(await findDegradedApplications(model.client, 'w-1', baseline)).toHaveLength(count)
+})
+
+it('with accepted losses, a pending pod of a DaemonSet gets no extra time', async () => {
+  runWeb({ kind: 'DaemonSet', unreadyStatus: { phase: 'Pending' } })
+  const ctx = createContext(true)
+  await recordApplications(ctx, 'w-1')
+  model.pods.get('web-1').readyAtMs = 300_000
+
+  await requireApplications(ctx, 'w-1')
+
+  expect(notes).toEqual([expect.stringMatching(/losses are accepted.*default\/web/)])
+})
+
+it("a replica may lack a node that keeps the user's cordon", async () => {
+  const conditions = [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }]
+  runWeb({ unreadyStatus: { phase: 'Pending', conditions } }, [undefined, 'w-2'])
+  breakPods('web-1')
+  const applications = [{ name: 'ReplicaSet default/web', readyHere: 1, ready: 2 }]
+  const find = () =>
+    findApplicationRegressions(createContext(), 'w-1', { applications }, { mayStayCordoned: true })
+  expect(await find()).toHaveLength(1)
+
+  model.nodes.get('w-1').spec.unschedulable = true
+
+  expect(await find()).toEqual([])
+  expect(notes).toEqual([expect.stringContaining('until another node fits')])
+})
+
+describe('a pull that does not end', () => {
+  const drainWhilePulling = (onPoll: () => unknown) => {
+    runWeb({ spec: { containers: [{ image: 'web:2' }] } })
+    const client = {
+      ...model.client,
+      raw: async (method, path) =>
+        path.includes('/eviction')
+          ? model.client.raw(method, path)
+          : { status: 201, body: Buffer.from('{}') },
+      find: async (path) => {
+        if (!path.includes('pull-test')) return model.client.find(path)
+
+        await onPoll()
+        return { metadata: {}, spec: { nodeName: 'w-2' }, status: { containerStatuses: [] } }
+      },
+    }
+    const ctx = { ...createContext(), api: async () => client }
+
+    return movePods(ctx, 'w-1', 'step', { kind: 'reboot', withinMs: 20_000 })
+  }
+
+  it("is subject to the user's time limit", async () => {
+    await expect(drainWhilePulling(() => {})).rejects.toMatchObject(
+      failure('Q4421', /still pulling/),
+    )
+    expect(model.nowMs).toBeLessThan(30_000)
+  })
+
+  it('is dropped when its node enters maintenance', async () => {
+    const { evicted } = await drainWhilePulling(() => {
+      model.addNode('w-3')
+      return cordon(model.access, 'w-2', 'reboot')
+    })
+
+    expect(evicted).toEqual(['default/web-1'])
+  })
 })
