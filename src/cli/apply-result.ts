@@ -92,13 +92,8 @@ export const printPlan = async (plan: Plan, output: unknown, context: Context): 
   return getDryRunExitStatus(plan)
 }
 
-/** A refused dry run exits with the same status as the refused command. */
-export const getDryRunExitStatus = async ({ refusals = [], steps }: Plan): Promise<number> => {
-  if (refusals.length === 0) return steps.some((step) => step.state === 'blocked') ? 1 : 0
-
-  const { getProblemsExitStatus } = await import('./problems.js')
-  return getProblemsExitStatus(refusals) || 1
-}
+export const getDryRunExitStatus = (plan: Plan): number =>
+  plan.refusals?.length || plan.steps.some((step) => step.state === 'blocked') ? 1 : 0
 
 /** Runs a command that adds, removes or replaces machines. */
 export const runMachineChangeCommand = async (

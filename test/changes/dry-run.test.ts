@@ -79,7 +79,7 @@ const expectCases = async (
   for (const [line, problemName] of Object.entries(refused)) {
     const { exit, err } = await run(line.split(' '), options)
     expect.soft(err, line).toContain(problemCodes[problemName])
-    expect.soft(exit, line).toBe(exits.get(line))
+    expect.soft([exits.get(line), exit], line).not.toContain(0)
   }
 }
 

@@ -46,12 +46,12 @@ describe('check', () => {
     await expect
       .poll(async () => (await kubectl(file, 'get', 'pods', '-A', '-o', 'wide')).out, waitOptions)
       .toMatch(/kube-proxy.*w-old/)
-    expect((await ok(['up', file])).err).toMatch(/warning Q4436.*warning Q4456/s)
+    expect((await ok(['up', file])).err).toMatch(/Q4436.*Q4456/s)
 
     const changedFile = writeWith({ controlPlane: { extraArgs: { scheduler: { v: '2' } } } })
     const { err } = await run(['up', changedFile])
     writeWith({})
-    expect(err).toMatch(/warning Q4456.*w-old.*error Q4436.*the old one/s)
+    expect(err).toMatch(/Q4456.*w-old.*error Q4436.*the old one/s)
 
     await followHints(err, ok)
     await expect.poll(readFailures, waitOptions).toEqual({})

@@ -32,8 +32,8 @@ it.each([
 
 it.each([
   ['edit-in-the-way', 1],
-  ['etcd-quota-too-small', 2],
-  ['cluster-unhealthy', 4],
+  ['etcd-quota-too-small', 1],
+  ['cluster-unhealthy', 1],
 ])('a dry run that is refused with %s exits with %i', async (name, status) => {
   expect(await getExitStatus('up --dry-run', { up: endWithPlan([problem(name)]) })).toBe(status)
 })

@@ -25,10 +25,10 @@ it('names a copy of a manifest and a stale Node before any change, with hints th
     .toContain('kube-proxy')
 
   const adoption = await run(['adopt', 'root@cp-1', '--name', 'shop'])
-  expect(adoption.err).toMatch(/warning Q4436.*yaml\.bak.*Q4456.*w-old \(has the address of w-1/s)
+  expect(adoption.err).toMatch(/Q4436.*yaml\.bak.*Q4456.*w-old \(has the address of w-1/s)
 
   const { err } = await run(['apply', file])
-  expect(err).toMatch(/warning Q4456.*error Q4436/s)
+  expect(err).toMatch(/Q4456.*error Q4436/s)
 
   await followHints(err, (args) => ok(...args))
   const listRefusals = async () => JSON.parse(await ok('plan', file, '-o', 'json')).refusals

@@ -324,7 +324,7 @@ which objects there are:
   'Q4045 rollout-stopped': {
     title: 'Change stopped',
     message: '{machines} not changed; previous configuration still in use',
-    remedy: 'fix the error above, in the file or on the machine, then run: {apply}',
+    remedy: 'fix the error above, in the file or on the machine, then run the same command again',
     explain: `quorate changes a cluster in service one machine at a time. If a machine does not
 recover, the change stops, and the other machines keep serving with their previous configuration.
 

@@ -143,6 +143,9 @@ export class SimulatedCluster {
         if (script.includes('# guest/observe/startup.sh')) {
           return { exit: 0, stdout: startupOutput, stderr: '', ms: 1 }
         }
+        if (script.startsWith('# guest/observe/components.sh')) {
+          return { exit: 0, stdout: 'end\n', stderr: '', ms: 1 }
+        }
         if (isServices) {
           const services = this.live.nodeServices?.find(({ node }) => node === name)
           return {
