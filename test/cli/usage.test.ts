@@ -48,12 +48,12 @@ describe('wrong usage ends with one message that has a code and a hint, status 2
 describe('quorate explain', () => {
   it('fits its paragraphs to the terminal, and keeps commands on one line', async () => {
     const out = recorder({ columns: 70 })
-    await cli(['explain', 'Q5110'], { host: { out } })
+    await cli(['explain', 'Q5957'], { host: { out } })
 
     const lines = out.text().split('\n').slice(4)
     expect(lines.filter((line) => !line.startsWith(' ') && line.length > 70)).toEqual([])
     expect(lines.filter((line) => line.length > 50 && line.length <= 70).length).toBeGreaterThan(3)
-    expect(out.text()).toMatch(/\n {2}quorate ssh NAME -- 'tail .* if etcd is a static pod\n/)
+    expect(out.text()).toMatch(/\n {2}quorate ssh NAME -- 'tail .*COMPONENT.*log'\n/)
   })
 })
 
