@@ -28,7 +28,7 @@ select_lines() {
     # The first fatal line is the cause of the others.
     /^F[0-9][0-9][0-9][0-9] |"command failed"|"Failed to start |"level":"(fatal|panic)"/ ||
     /level=(fatal|panic)|^(Error|panic|fatal error|containerd): |^flag provided|^invalid value/ ||
-    /^\[ALERT\]|\[emerg\]|Line [0-9]+\) |Failed (to execute|to locate exec|at step)/ {
+    /^\[(ALERT|FATAL)\]|\[emerg\]|Line [0-9]+\) |Failed (to execute|to locate exec|at step)/ {
       if (fatal == "" || NR - fatal_at > 12) { fatal = substr($0, 1, 4000); fatal_at = NR }
     }
 

@@ -27,12 +27,13 @@ const listPluginPaths = ({ network: { plugin } }: Cluster): string[] =>
     .map(({ metadata }) => toPath('daemonsets', metadata.namespace ?? 'default', metadata.name))
 
 /** The workloads without which a check cannot pass. */
-const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] => {
+export const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] => {
   const kubeProxy = toPath('daemonsets', 'kube-system', 'kube-proxy')
 
   switch (checkId) {
     case 'nodes/ready':
       return listPluginPaths(cluster)
+    case 'nodes/versions':
     case 'nodes/services':
       return [kubeProxy]
     case 'dns/replicas':
@@ -54,7 +55,7 @@ const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] => {
   }
 }
 
-const readCheckFailures = async (
+export const readCheckFailures = async (
   client: NodeClient,
   cluster: Cluster,
   { id, machines = [] }: CheckResult,

@@ -128,4 +128,25 @@ describe('the advice of check', () => {
       isHealthy = true
     },
   )
+
+  it('names the fatal line of a component that runs as an ordinary pod', async () => {
+    const patch = JSON.stringify({ data: { Corefile: '.:53 {\n  nonsense\n}\n' } })
+    await kubectl(file, '-n', 'kube-system', 'patch', 'configmap', 'coredns', '--patch', patch)
+    await kubectl(
+      file,
+      '-n',
+      'kube-system',
+      'delete',
+      'pods',
+      '-l',
+      'k8s-app=kube-dns',
+      '--wait=false',
+    )
+
+    await expect
+      .poll(readFirstFailure, { timeout: 60_000 })
+      .toMatch(
+        /cause: pod kube-system\/coredns.*\n +log: .*Unknown directive.*\n +next: .*undo the edit/,
+      )
+  })
 })

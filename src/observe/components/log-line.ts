@@ -65,11 +65,12 @@ export const listPublicNames = ({ machines, extraArgs, etcd }: Cluster): PublicN
 }
 
 export const parseLogLine = (line: string, names: PublicNames): LogLine => {
-  // The filter hides what is in brackets, as haproxy writes the position in its file.
+  // The filter would hide a position in a file, as haproxy and CoreDNS write it.
   const message = line
     .replace(/\p{Cc}/gu, ' ')
     .replace(/^(\[ALERT\]) +\(\d+\) :/, '$1')
     .replace(/\[(\/etc\/[\w./-]+):(\d+)\]/, '$1 line $2')
+    .replace(/^(\/etc\/[\w./-]+):(\d+)/, '$1 line $2')
   const filtered = filterLog(message, names).replace(klogHeader, '').replace(irrelevantField, '')
 
   const withoutStack = message.replace(/"stacktrace":.*/, '')

@@ -5,7 +5,6 @@ import { unlessHopeless } from '../../base/unless-hopeless.js'
 import { until } from '../../base/until.js'
 import { createStuckCheckFinder } from '../../check/stuck-workloads.js'
 import { type WaitOptions, type WaitResult, waitForChecks } from '../../check/wait.js'
-import { describePodFailure } from '../../drain/stuck-pods.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { ProblemError } from '../../model/problem.js'
@@ -17,6 +16,7 @@ import { buildComponentProblem } from '../../steps/diagnosis/advice.js'
 import { type ComponentCause, findComponentCauses } from '../../steps/diagnosis/causes.js'
 import { collectEvidence, readComponents } from '../../steps/diagnosis/evidence.js'
 import { explainFailedChecks } from '../../steps/diagnosis/explain.js'
+import { diagnoseSystemPod } from '../../steps/diagnosis/pods.js'
 import {
   type ComponentNeed,
   createComponentErrorFinder,
@@ -61,7 +61,7 @@ const createErrorFinder = (
 
     return new ProblemError({
       ...problem,
-      diagnosis: { causes: [{ text: describePodFailure(stuck) }] },
+      diagnosis: await diagnoseSystemPod(ctx, stuck),
     })
   }
 }

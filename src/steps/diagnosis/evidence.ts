@@ -3,6 +3,7 @@
 import { sha256 } from '../../base/sha256.js'
 import { fallBackTo } from '../../base/trace.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
+import { hasLogin } from '../../model/condition.js'
 import { pkiDir } from '../../model/managed-file.js'
 import { type MachineComponents, observeComponents } from '../../observe/components/facts.js'
 import { findComponentFailure } from '../../observe/components/failures.js'
@@ -12,6 +13,16 @@ import { isCredential } from '../edits/managed-files.js'
 import type { MachineEvidence } from './causes.js'
 
 const timeoutMs = 12_000
+
+/** Enough for all members of the largest etcd. */
+const maxMachines = 7
+
+/** Checks also name things that are not machines, such as the members of an external etcd. */
+export const selectMachines = ({ cluster }: StepContext, names: readonly string[]): string[] =>
+  cluster.machines
+    .map(({ name }) => name)
+    .filter((name) => names.includes(name) && hasLogin(cluster, name))
+    .slice(0, maxMachines)
 
 /** The current state of a machine's components. `suspects` are those whose log is needed anyway. */
 export const readComponents = (

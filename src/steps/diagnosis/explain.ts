@@ -2,7 +2,6 @@
 
 import { groupByRootCause } from '../../check/causes.js'
 import type { CheckResult } from '../../model/check.js'
-import { hasLogin } from '../../model/condition.js'
 import { type Diagnosis, type Problem, ProblemError } from '../../model/problem.js'
 import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
 import { affectsCheck } from '../../observe/components/catalog.js'
@@ -10,17 +9,8 @@ import { findShortage, isLastingFailure } from '../../observe/components/failure
 import type { StepContext } from '../context.js'
 import { buildDiagnosis } from './advice.js'
 import { type ComponentCause, findComponentCauses } from './causes.js'
-import { collectEvidence } from './evidence.js'
-
-/** Enough for all members of the largest etcd. */
-const maxMachines = 7
-
-/** Checks also name things that are not machines, such as the members of an external etcd. */
-export const selectMachines = ({ cluster }: StepContext, names: readonly string[]): string[] =>
-  cluster.machines
-    .map(({ name }) => name)
-    .filter((name) => names.includes(name) && hasLogin(cluster, name))
-    .slice(0, maxMachines)
+import { collectEvidence, selectMachines } from './evidence.js'
+import { diagnoseCheckPods } from './pods.js'
 
 const isProblem = ({ code }: Problem, names: readonly ProblemName[]): boolean =>
   names.some((name) => problemCodes[name] === code)
@@ -72,7 +62,8 @@ const explainCheck = async (
   const isComplete = reachable.length === machines.length
   const unready = isComplete && problem.data.component ? [String(problem.data.component)] : []
 
-  const diagnosis = await diagnose(ctx, reachable, unready, isRelevant)
+  const diagnosis =
+    (await diagnose(ctx, reachable, unready, isRelevant)) ?? (await diagnoseCheckPods(ctx, result))
   return diagnosis ? { ...result, problem: { ...problem, diagnosis } } : result
 }
 

@@ -14,8 +14,7 @@ import {
 import type { StepContext } from '../context.js'
 import { buildComponentProblem } from './advice.js'
 import { type ComponentCause, findComponentCauses } from './causes.js'
-import { collectEvidence, readComponents } from './evidence.js'
-import { selectMachines } from './explain.js'
+import { collectEvidence, readComponents, selectMachines } from './evidence.js'
 
 const confirmationMs = 10_000
 

@@ -1,0 +1,51 @@
+// Diagnoses the components that run as ordinary pods, such as CoreDNS and kube-proxy.
+
+import { fallBackTo } from '../../base/trace.js'
+import { listWorkloadPaths, readCheckFailures } from '../../check/stuck-workloads.js'
+import { describePodFailure, type PodFailure } from '../../drain/stuck-pods.js'
+import { guestScript } from '../../machine/guest-script.js'
+import type { CheckResult } from '../../model/check.js'
+import { formatHint } from '../../model/hint-context.js'
+import type { Diagnosis } from '../../model/problem.js'
+import { listPublicNames, parseLogLine } from '../../observe/components/log-line.js'
+import type { StepContext } from '../context.js'
+import { selectMachines } from './evidence.js'
+
+const readFatalLine = async (ctx: StepContext, { pod, kind }: PodFailure): Promise<string> => {
+  const [machine] = selectMachines(ctx, [pod?.spec?.nodeName ?? ''])
+  const uid = pod?.metadata.uid
+  if (kind !== 'crash-loop' || !machine || !uid) return ''
+
+  const script = guestScript('observe/pod-fatal-line.sh', { uid }, 'observe/fatal-lines.sh')
+  const { stdout } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: 5000 })
+  return parseLogLine(stdout.trim(), listPublicNames(ctx.cluster)).text
+}
+
+export const diagnoseSystemPod = async (
+  ctx: StepContext,
+  failure: PodFailure,
+): Promise<Diagnosis> => {
+  const text = describePodFailure(failure)
+  const log = await readFatalLine(ctx, failure).catch(fallBackTo(''))
+  if (!log) return { causes: [{ text }] }
+
+  const causes = [{ text, log }]
+  const hint =
+    'correct that in the cluster file, or undo the edit that quorate plan shows. Then: {apply}'
+  return ctx.cluster.observed ? { causes } : { causes, hint: formatHint(hint) }
+}
+
+/** Undefined unless a pod that the check needs has an error. */
+export const diagnoseCheckPods = async (
+  ctx: StepContext,
+  result: CheckResult,
+): Promise<Diagnosis | undefined> => {
+  if (listWorkloadPaths(ctx.cluster, result.id).length === 0) return undefined
+
+  const client = await ctx.api(2000)
+  if (!client) return undefined
+
+  const failures = await readCheckFailures(client, ctx.cluster, result).catch(fallBackTo([]))
+  const failure = failures.find(({ kind }) => kind !== 'starting' && kind !== 'terminating')
+  return failure && diagnoseSystemPod(ctx, failure)
+}
