@@ -41,7 +41,16 @@ describe('a broken cluster', () => {
     }
   })
 
-  it('renews its certificates while etcd is full', () => lab.ok(['certs', 'renew', file]))
+  it('renews its certificates while etcd is full, and still reports the alarm', async () => {
+    const readCertificate = () => lab.ssh(file, 'cp-1', 'cat /etc/kubernetes/pki/apiserver.crt')
+    const before = await readCertificate()
+
+    const { exit, out, err } = await lab.run(['certs', 'renew', file])
+
+    expect([exit, out]).toEqual([4, expect.stringContaining('Q5104')])
+    expect(err).not.toMatch(/^error/m)
+    expect(await readCertificate()).not.toBe(before)
+  })
 
   it('accepts writes with a larger quota, even after a kill and with another edit', async () => {
     writeFile(256, { dns: { replicas: 3 } })
