@@ -60,13 +60,31 @@ const readSetupErrors = async (client: NodeClient, pod: Pod): Promise<PodSurroun
   return { mountError: await findMissingReference(client, namespace, pod as object as PodTemplate) }
 }
 
+const readSetupErrorsOfPending = async (
+  client: NodeClient,
+  pods: readonly Pod[],
+): Promise<Map<Pod, PodSurroundings>> => {
+  const pendingPods = pods.filter(
+    ({ spec, status }) => spec?.nodeName && status?.phase === 'Pending',
+  )
+
+  const setupErrors = new Map<Pod, PodSurroundings>()
+  for (const pod of pendingPods.slice(0, maxEventQueries)) {
+    setupErrors.set(pod, await readSetupErrors(client, pod))
+  }
+
+  return setupErrors
+}
+
 const readSurroundings = async (client: NodeClient): Promise<PodSurroundings> => {
   const [pods, nodes] = await Promise.all([
     client.list<Pod>('/api/v1/pods'),
     client.list<Node>('/api/v1/nodes'),
   ])
 
-  return { pods: pods.items, nodes: nodes.items }
+  // By its status, a pod that lacks a Secret is starting, and others would wait for it.
+  const setupErrors = await readSetupErrorsOfPending(client, pods.items)
+  return { pods: pods.items.filter((pod) => !setupErrors.get(pod)?.mountError), nodes: nodes.items }
 }
 
 /** Why these pods are not ready. Lists the whole cluster only if a failure may be final. */
@@ -74,13 +92,7 @@ export const readPodFailures = async (
   client: NodeClient,
   pods: readonly Pod[],
 ): Promise<PodFailure[]> => {
-  const setupErrors = new Map<Pod, PodSurroundings>()
-  const pendingPods = pods.filter(
-    ({ spec, status }) => spec?.nodeName && status?.phase === 'Pending',
-  )
-  for (const pod of pendingPods.slice(0, maxEventQueries)) {
-    setupErrors.set(pod, await readSetupErrors(client, pod))
-  }
+  const setupErrors = await readSetupErrorsOfPending(client, pods)
 
   const diagnoseAll = (surroundings: PodSurroundings): PodFailure[] =>
     pods.flatMap((pod) => diagnosePod(pod, { ...surroundings, ...setupErrors.get(pod) }) ?? [])
