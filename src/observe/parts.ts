@@ -45,6 +45,7 @@ import { toLeaseFacts, toNodeFacts, toPodFacts } from './objects.js'
 import { featureParts } from './of-features.js'
 import { isProbePod, listProbedMachines, queryProbes } from './probes.js'
 import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './restrictions.js'
+import { allowSlowScripts } from './slow-script.js'
 import { observeStartup } from './startup.js'
 import { queryTestWebServer } from './web.js'
 
@@ -294,9 +295,10 @@ const collectStartup = async (ctx: PartContext): Promise<PartObservation> => {
 }
 
 const collectComponents = async (ctx: PartContext): Promise<PartObservation> => {
-  const requests = ctx.cluster.machines.map((machine) =>
-    observeComponents(ctx.fleet.machine(machine.name), ctx.cluster, machine, toRunOptions(ctx)),
-  )
+  const requests = ctx.cluster.machines.map((machine) => {
+    const target = allowSlowScripts(ctx.fleet.machine(machine.name))
+    return observeComponents(target, ctx.cluster, machine, toRunOptions(ctx))
+  })
 
   return { components: await Promise.all(requests) }
 }

@@ -19,6 +19,7 @@ import { kubeletConfigPath } from '../render/worker-kubelet.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { parseLogLine } from './components/log-line.js'
 import type { StartupFacts } from './live.js'
+import { allowSlowScripts } from './slow-script.js'
 import {
   findStrayManifests,
   getManifestPath,
@@ -283,9 +284,6 @@ export const parseStartup = (
   }
 }
 
-/** Extra time for the script, which runs the configuration validators of several components. */
-const validatorTimeoutMs = 8000
-
 /** A failure is returned in `error`. Throws only if `signal` aborts. */
 export const observeStartup = async (
   target: Pick<Machine, 'sh'>,
@@ -295,13 +293,7 @@ export const observeStartup = async (
 ): Promise<StartupFacts> => {
   const call = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
   try {
-    // An empty script goes first, so that a machine that is off fails within the short timeout.
-    await target.sh('# answers?\n', call)
-    const { stdout } = await target.sh(buildScript(cluster, machine), {
-      ...call,
-      timeoutMs: deadlineMs + validatorTimeoutMs,
-    })
-
+    const { stdout } = await allowSlowScripts(target).sh(buildScript(cluster, machine), call)
     return parseStartup(cluster, machine, stdout)
   } catch (error) {
     signal?.throwIfAborted()

@@ -147,11 +147,9 @@ const findAnyRestorableFile: CauseFinder = ({ line }, { paths, changedCredential
   return path ? { finding: `${path} is missing, damaged or outdated`, repair: apply } : undefined
 }
 
-/** After a single exit, or if it only missed another component, another start may succeed. */
-const findTransientFailure: CauseFinder = ({ failure, line }) => {
-  if (failure === 'is not ready') return undefined
-  return failure === 'has exited' || line?.topic === 'dependency' ? { repair: apply } : undefined
-}
+/** After a single exit, or if it only misses another component, it needs no repair of its own. */
+const findTransientFailure: CauseFinder = ({ failure, line }) =>
+  failure === 'has exited' || line?.topic === 'dependency' ? { repair: apply } : undefined
 
 const findUserFile: CauseFinder = (symptom, { paths }) => {
   const files = selectFiles(paths.unmanaged, symptom).join(' or ')

@@ -152,6 +152,12 @@ describe('the diagnosis of a failed check', () => {
     expect(hint).not.toMatch(/^quorate/)
   })
 
+  it('asks for no correction of a running component that only misses another one', async () => {
+    const outputs = { 'cp-1': [`component kube-apiserver\nprocess 7 S 500\nerror ${lines.noEtcd}`] }
+    const { hint } = await explain(outputs, { data: { component: 'kube-apiserver' } })
+    expect(hint).toMatch(apply)
+  })
+
   it('replaces no etcd member without a quorum', async () => {
     const damaged = [crashingPod('etcd', lines.database)]
     const getHint = async (outputs) => (await explain(outputs, { hasQuorum: false })).hint

@@ -1,0 +1,18 @@
+import { expect, it, vi } from 'vitest'
+import { allowSlowScripts } from '../../src/observe/slow-script.js'
+
+it('gives the script more time once the machine has answered', async () => {
+  const sh = vi.fn(async (script) => ({ stdout: script }))
+
+  expect(await allowSlowScripts({ sh }).sh('logs', { timeoutMs: 2000 })).toEqual({ stdout: 'logs' })
+  expect(sh.mock.calls.map(([, { timeoutMs }]) => timeoutMs)).toEqual([2000, 10_000])
+})
+
+it('does not wait longer for a machine that is off', async () => {
+  const sh = vi.fn().mockRejectedValue(new Error('no answer'))
+
+  await expect(allowSlowScripts({ sh }).sh('logs', { timeoutMs: 2000 })).rejects.toThrow(
+    'no answer',
+  )
+  expect(sh).toHaveBeenCalledOnce()
+})
