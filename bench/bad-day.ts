@@ -18,9 +18,13 @@ const text = renderInitialClusterFile({
 })
 
 const harmfulSettings = [
-  ['rollback: new pods get no DNS', 'kubelet: { config: { clusterDNS: [10.96.0.11] } }', 'Q4334'],
   [
-    'rollback: the API server exits',
+    'Rollback, because new pods get no DNS',
+    'kubelet: { config: { clusterDNS: [10.96.0.11] } }',
+    'Q4334',
+  ],
+  [
+    'Rollback, because the API server exits',
     'controlPlane: { extraArgs: { apiServer: { audit-policy-file: /absent } } }',
     'Q4352',
   ],
@@ -59,10 +63,10 @@ await withScratch('bad-day', (scratch) =>
     if (!damage) throw new Error('no breakage damages the data of etcd')
     await measure(['ssh', '--file', file, damage.machine, damage.script])
 
-    const name = 'giving up: the data of an etcd member is damaged'
+    const name = 'Error, because the data of an etcd member is damaged'
     goals[name] = 30
     note(name, await measureFailure(file, 'Q5957'))
   }),
 )
 
-report('Failures that cannot end', toFigures(values, goals), { firstColumn: 'Case' })
+report('Commands that cannot succeed', toFigures(values, goals), { firstColumn: 'Case' })
