@@ -51,7 +51,7 @@ export class Schedule {
   }
 
   start(): void {
-    this.#expectedMs = monotonicMs()
+    this.#expectedMs = Math.min(monotonicMs(), ...this.#entries.map(({ nextMs }) => nextMs))
     this.#tick()
   }
 

@@ -21,3 +21,16 @@ it('notices a stall that begins while requests are being started', () => {
   expect(toMs).toBeGreaterThan(fromMs)
   expect(stalls.within(fromMs, toMs)).toBe(toMs - fromMs)
 })
+
+it('records a stall before its start, during which requests became due', () => {
+  const stalls = new StallMonitor(10)
+  const schedule = new Schedule(stalls)
+  schedule.add({ intervalMs: 10 }, () => {})
+
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
+  schedule.start()
+  schedule.stop()
+  stalls.close()
+
+  expect(stalls.within(0, Number.POSITIVE_INFINITY)).toBeGreaterThan(150)
+})
