@@ -51,6 +51,14 @@ const findDeclaredPod = (text: string): unknown => {
   return isPod && isInKubeSystem ? document.getIn(['metadata', 'name']) : undefined
 }
 
+/** Parsing YAML is slow. A real manifest that has no other pod's name as a value cannot be stray. */
+const mayBeStray = ({ path, text }: DiscoveredFile): boolean => {
+  const otherPods = controlPlanePods.filter((pod) => path !== getManifestPath(pod))
+  if (otherPods.length === controlPlanePods.length) return true
+
+  return text.split(/[\s"',{}]+/).some((word) => otherPods.includes(word))
+}
+
 const formatMoveOut = (path: string): string =>
   formatShellCommand(['mv', '--backup=numbered', path, '/etc/kubernetes/'])
 
@@ -59,6 +67,8 @@ export const findStrayManifests = (
   files: readonly DiscoveredFile[],
   pods: readonly string[],
 ): StrayManifests | undefined => {
+  if (!files.some(mayBeStray)) return undefined
+
   const manifests = files
     .filter(isReadByKubelet)
     .map(({ path, text }) => ({ path, pod: findDeclaredPod(text) }))
