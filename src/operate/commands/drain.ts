@@ -43,7 +43,10 @@ export const drainMachine = async (
   } as const
 
   const run = async ({ session }: ChangeContext): Promise<DrainResult> => {
-    await work.run((await session()).ctx, name)
+    const { ctx } = await session()
+    await readNode(ctx, name)
+
+    await work.run(ctx, name)
     return drainResult as DrainResult
   }
 
