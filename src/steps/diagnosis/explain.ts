@@ -47,13 +47,18 @@ const diagnose = async (
 const isRecognised = ({ component: { service, process, exits } }: ComponentCause): boolean =>
   service ? service.loadState !== 'not-found' : process !== undefined || exits.length > 0
 
+/** The check has found the cause on a machine itself, such as a second manifest of a pod. */
+const hasOwnRepair = (problem: Problem): boolean =>
+  isProblem(problem, ['program-differs-from-files']) &&
+  String(problem.data.next).startsWith('quorate ssh ')
+
 const explainCheck = async (
   ctx: StepContext,
   result: CheckResult,
   unreachable: readonly string[],
 ): Promise<CheckResult> => {
   const { id, verdict, problem, machines = [] } = result
-  if (verdict !== 'False' || !problem) return result
+  if (verdict !== 'False' || !problem || hasOwnRepair(problem)) return result
 
   const isRelevant = (cause: ComponentCause): boolean =>
     affectsCheck(cause.component, id) && (!ctx.cluster.observed || isRecognised(cause))

@@ -44,6 +44,19 @@ describe('the diagnosis of a failed check', () => {
   const apply = /^quorate apply prod.yaml$/
   const replace = /^quorate machine replace cp-1 prod.yaml$/
 
+  it('does not replace the repair for a copied manifest, whose pod is down', async () => {
+    const next = 'quorate ssh --file prod cp-1 -- mv etcd.yaml.bak /etc/kubernetes/'
+    const failure = {
+      id: 'machines/current',
+      verdict: 'False',
+      machines: ['cp-1'],
+      problem: problem('program-differs-from-files', { next }),
+    }
+    const ctx = createContext({ 'cp-1': ['component etcd'] })
+
+    expect(await explainFailedChecks(ctx, [failure])).toEqual([failure])
+  })
+
   it.each(
     [
       [[stoppedKubelet], 'kubelet is stopped', apply],
