@@ -7,6 +7,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parse } from 'yaml'
 import { getDefaultArch } from '../base/architecture.js'
+import { memo } from '../base/memo.js'
 import { sha256 } from '../base/sha256.js'
 import {
   getVersionDetails,
@@ -166,6 +167,9 @@ export const getPinPlaceholders = (kubernetesVersion: string): Readonly<Record<s
   return { version: kubernetesVersion.slice(1), minor, module, released, agnhost }
 }
 
+/** Parsing YAML is slow, and a plan needs the pins once for each node. */
+const parsePins = memo(async (text: string): Promise<Pins> => parse(text))
+
 /**
  * Reads bundle.yaml, and fills in its placeholders and release digests. Throws
  * version-not-in-bundle.
@@ -183,12 +187,11 @@ export const readPins = async (
     readFile(`${dir}/bundle.yaml`, 'utf8'),
     readDigests(dir),
   ])
-  const pins: Pins = {
-    ...parse(
-      text.replace(/\{(\w+)\}/g, (placeholder, name: string) => values[name] ?? placeholder),
-    ),
-    processor,
-  }
+  const filledText = text.replace(
+    /\{(\w+)\}/g,
+    (placeholder, name: string) => values[name] ?? placeholder,
+  )
+  const pins: Pins = { ...structuredClone(await parsePins(filledText)), processor }
 
   const releases = pins.releases.map((pin) => withDigest({ ...pin, processor }, digests))
   if (isPinned(kubernetesVersion)) return { ...pins, releases }

@@ -16,3 +16,13 @@ it('does not wait longer for a machine that is off', async () => {
   )
   expect(sh).toHaveBeenCalledOnce()
 })
+
+it('probes a machine once for parallel scripts, and again for a later one', async () => {
+  const target = { sh: vi.fn(async () => ({})) }
+  const run = (script) => allowSlowScripts(target).sh(script, { timeoutMs: 2000 })
+
+  await Promise.all([run('a'), run('b')])
+  await run('c')
+
+  expect(target.sh.mock.calls.map(([script]) => script[0]).join('')).toBe('#ab#c')
+})
