@@ -194,7 +194,8 @@ if ! systemctl is-active --quiet kubelet.service; then
   ip link delete kube-ipvs0 2>/dev/null
 fi
 
-# 5. Network.
+# 5. Network. The VXLAN device goes before the rules that protect its port.
+ip link delete quorate-vxlan 2>/dev/null
 [ ! -x /usr/local/libexec/quorate/firewall ] || /usr/local/libexec/quorate/firewall close
 
 # This follows closing the firewall, because a table with its rules would seem to be in use.

@@ -28,6 +28,10 @@ while sleep 5; do
   set +a
   tables=$(nft list tables 2>/dev/null)
   [ -z "$PODS" ] || { ipv4_is_whole && { [ -z "$PODS6" ] || ipv6_is_whole; }; } || systemctl restart quorate-network.service
+  # begin VXLAN: the port is open to everybody without the table, and the routes lead nowhere without the neighbours.
+  { has_table ip quorate_vxlan && [ "$(ip -4 neighbour show dev "$VXLAN_DEVICE" nud permanent | wc -l)" -ge $(($(wc -l < /etc/quorate/vxlan-nodes) - 1)) ]; } ||
+    systemctl restart quorate-network.service
+  # end VXLAN
   TABLES=$tables "${0%/*}/firewall" open
 
   # kube-proxy writes all rules of Services when it starts, and after that only once an hour. Other clusters on this host have their own

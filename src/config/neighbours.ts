@@ -1,6 +1,7 @@
 // Finds conflicts between the cluster files of several clusters that share one network.
 
 import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../base/ipv4.js'
+import { usesVxlan } from '../features/pod-network/model.js'
 import { type Cluster, listApiEndpointAddresses, listApiEndpoints } from '../model/cluster.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { usesRouterIds } from '../virtual-ip/managers.js'
@@ -29,7 +30,8 @@ const subnetsOverlap = (subnet: string, otherSubnet: string): boolean => {
  * Whether pod addresses are visible on the machine network. A user's own network plugin may
  * encapsulate them.
  */
-const routesPods = (cluster: Cluster): boolean => cluster.network.plugin.kind === 'routed'
+const routesPods = (cluster: Cluster): boolean =>
+  cluster.network.plugin.kind === 'routed' && !usesVxlan(cluster)
 
 const findSharedMachines = (cluster: Cluster, other: Cluster): Finding[] =>
   cluster.machines.flatMap((machine, i) => {

@@ -108,7 +108,7 @@ const network = z
       ])
       .meta({
         description:
-          'How pods of different nodes reach each other: routed = static routes between machines of one subnet; none = you install one, for example with spec.addons.charts as in examples/calico.yaml.',
+          'How pods of different nodes reach each other: routed = built in, with static routes; none = you install one, for example with spec.addons.charts as in examples/calico.yaml.',
         default: defaults.plugin,
       })
       .optional(),

@@ -1,3 +1,5 @@
+import { defaultMtu } from '../model/settings/pod-network.js'
+
 export const cniConfigPath = '/etc/cni/net.d/10-quorate.conflist'
 
 /**
@@ -8,7 +10,7 @@ export const cniConfigPath = '/etc/cni/net.d/10-quorate.conflist'
  * through its firewall. routes.ts does the masquerading, because the plugin would also hide pod
  * addresses from pods on other nodes.
  */
-export const renderCniConfig = (...podCidrs: string[]): string =>
+export const renderCniConfig = (podCidrs: readonly string[], mtu = defaultMtu): string =>
   `${JSON.stringify(
     {
       cniVersion: '1.0.0',
@@ -16,6 +18,7 @@ export const renderCniConfig = (...podCidrs: string[]): string =>
       plugins: [
         {
           type: 'ptp',
+          ...(mtu === defaultMtu ? {} : { mtu }),
           ipam: {
             type: 'host-local',
             ranges: podCidrs.map((subnet) => [{ subnet }]),

@@ -1,11 +1,14 @@
 // The ports that a machine's firewall opens besides the standard ones in routes.ts.
 
 import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
+import { vxlanPort } from '../features/pod-network/model.js'
+import { hasVxlanDevice } from '../features/pod-network/render.js'
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { listUdpPorts } from '../virtual-ip/connections.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { reachPort, watchesReach } from './balancer-watches.js'
+import { omitSections } from './script-sections.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 
@@ -15,12 +18,13 @@ export const listUserFirewallPorts = ({ firewall }: Cluster, machine: MachineSpe
   )
 
 /**
- * The user's ports, those of metrics, and those among balancers. Like all machines, a new balancer
- * is a permitted source before it starts.
+ * The user's ports, those of metrics and VXLAN, and those among balancers. Like all machines, a new
+ * balancer is a permitted source before it starts.
  */
 const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
   const isBalancer = balancers(cluster).some(({ name }) => name === machine.name)
   const vipManagerPorts = isBalancer ? listUdpPorts(getVipManager(cluster)?.traffic) : []
+  const udpPorts = [...vipManagerPorts, ...(hasVxlanDevice(cluster, machine) ? [vxlanPort] : [])]
   const from = cluster.machines.map(({ address }) => address).join(',')
   const metricsRules = listScrapeJobs(cluster, machine).flatMap((job) =>
     job === 'apiserver' ? [] : [{ port: metricsPorts[job] }],
@@ -31,7 +35,7 @@ const listExtraPorts = (cluster: Cluster, machine: MachineSpec): Ports => {
     ...listUserFirewallPorts(cluster, machine),
     ...metricsRules,
     ...reachRules,
-    ...vipManagerPorts.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
+    ...udpPorts.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
   ]
 }
 
@@ -57,7 +61,5 @@ export const renderExtraPortsVariable = (
  */
 export const firewallScript = (cluster: Cluster, machine: MachineSpec): string => {
   const script = guestFile('services/firewall.sh')
-  return listExtraPorts(cluster, machine).length > 0
-    ? script
-    : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
+  return listExtraPorts(cluster, machine).length > 0 ? script : omitSections(script, 'MORE_PORTS')
 }

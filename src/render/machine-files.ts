@@ -4,6 +4,7 @@
 
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
+import { getPodMtu } from '../features/pod-network/model.js'
 import { listensEverywhere } from '../features/takeover/render.js'
 import {
   type Cluster,
@@ -176,7 +177,7 @@ const nodeFiles = (
     ? [
         {
           path: cniConfigPath,
-          content: renderCniConfig(...listPodCidrs(cluster, machine)),
+          content: renderCniConfig(listPodCidrs(cluster, machine), getPodMtu(cluster)),
           mode: 0o600,
         },
       ]

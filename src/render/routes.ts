@@ -9,6 +9,13 @@ import {
   ipv6ScriptPath,
   ipv6Variables,
 } from '../features/dual-stack/render.js'
+import {
+  hasVxlanDevice,
+  renderVxlanNextHop,
+  vxlanFiles,
+  vxlanScriptPath,
+  vxlanVariables,
+} from '../features/pod-network/render.js'
 import { getKubeProxyMode } from '../features/proxy-mode/model.js'
 import { withKeptRetries } from '../features/takeover/render.js'
 import { type Cluster, listApiEndpoints, type MachineSpec, nodes } from '../model/cluster.js'
@@ -22,6 +29,7 @@ import {
   listUserFirewallPorts,
   renderExtraPortsVariable,
 } from './firewall-ports.js'
+import { omitSections } from './script-sections.js'
 import { shutdownWatchUnit, watchesShutdown } from './shutdown-watch.js'
 
 export const networkUnit = 'quorate-network.service'
@@ -44,12 +52,16 @@ export const networkFiles = (
   getPodCidr: (machine: MachineSpec) => string,
 ): ManagedFile[] => {
   const isRouted = cluster.network.plugin.kind === 'routed' && isNode(machine)
+  const hasVxlan = hasVxlanDevice(cluster, machine)
   const otherNodes = nodes(cluster).filter((node) => node.name !== machine.name)
 
   // Packets to pods that no longer exist end here. Otherwise they would take the default route.
   const unreachableRoute = `unreachable ${getPodCidr(machine)} metric 1000\n`
   const renderPodRoutes = (): string => {
-    const routes = otherNodes.map((node) => `${getPodCidr(node)} via ${node.address}\n`)
+    const routes = otherNodes.map((node) => {
+      const nextHop = hasVxlan ? renderVxlanNextHop(node, 4) : `via ${node.address}`
+      return `${getPodCidr(node)} ${nextHop}\n`
+    })
     return routes.join('') + unreachableRoute
   }
 
@@ -59,6 +71,7 @@ export const networkFiles = (
     mode: 0o755,
     unit,
   })
+  const watchScript = guestFile('services/network-watch.sh')
 
   return [
     {
@@ -66,7 +79,10 @@ export const networkFiles = (
       content: withKeptRetries(guestFile('services/network.sh'), machine),
     },
     { ...script('firewall', networkUnit), content: firewallScript(cluster, machine) },
-    script('network-watch', watchUnit),
+    {
+      ...script('network-watch', watchUnit),
+      content: hasVxlan ? watchScript : omitSections(watchScript, 'VXLAN'),
+    },
     { path: settingsPath, content: renderSettings(cluster, machine, isRouted), unit: networkUnit },
     {
       path: `/etc/systemd/system/${networkUnit}`,
@@ -76,6 +92,7 @@ export const networkFiles = (
     { path: `/etc/systemd/system/${watchUnit}`, content: renderWatchUnit(), unit: watchUnit },
     ...(isRouted ? [{ path: podRoutesPath, content: renderPodRoutes(), unit: networkUnit }] : []),
     ...ipv6Files(cluster, machine, networkUnit),
+    ...vxlanFiles(cluster, machine, networkUnit),
   ]
 }
 
@@ -134,6 +151,7 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, isRouted: boolea
       ? { IPVS_SERVICES: serviceSubnets(cluster).join() }
       : {}),
     ...ipv6Variables(cluster, machine),
+    ...vxlanVariables(cluster, machine),
   }
 
   const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`)
@@ -155,6 +173,12 @@ const listWatchUnits = (cluster: Cluster, machine: MachineSpec): string[] => [
   ...(watchesShutdown(cluster, machine) ? [shutdownWatchUnit] : []),
 ]
 
+const listNetworkScripts = (cluster: Cluster, machine: MachineSpec): string[] => [
+  ...(hasVxlanDevice(cluster, machine) ? [vxlanScriptPath] : []),
+  networkScriptPath,
+  ...(forwardsIpv6(cluster, machine) ? [ipv6ScriptPath] : []),
+]
+
 const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
 Wants=network-online.target ${listWatchUnits(cluster, machine).join(' ')}
@@ -165,8 +189,9 @@ Before=containerd.service kubelet.service etcd.service haproxy.service nginx.ser
 Type=oneshot
 RemainAfterExit=yes
 EnvironmentFile=${settingsPath}
-ExecStart=${networkScriptPath}
-${forwardsIpv6(cluster, machine) ? `ExecStart=${ipv6ScriptPath}\n` : ''}
+${listNetworkScripts(cluster, machine)
+  .map((path) => `ExecStart=${path}\n`)
+  .join('')}
 [Install]
 WantedBy=multi-user.target
 `

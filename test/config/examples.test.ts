@@ -35,6 +35,7 @@ const load = async (name: string): Promise<{ cluster: Cluster; warnings: string[
 const table: [string, string, string, string, boolean, boolean][] = [
   ['calico', 'stacked', 'haproxy-keepalived', '', true, true],
   ['cilium', 'stacked', 'haproxy-keepalived', '', true, true],
+  ['cloud', 'stacked', 'external', '', true, true],
   ['dual-stack', 'stacked', 'haproxy-keepalived', '', true, true],
   ['external-balancer', 'stacked', 'external', '', true, true],
   ['five-control-planes', 'stacked', 'haproxy-keepalived', '', true, true],

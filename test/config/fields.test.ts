@@ -16,7 +16,7 @@ const completeFile = renderInitialClusterFile({
 })
   .replace(
     '    plugin: routed\n',
-    '    plugin: routed\n    machineSubnet: 10.99.0.0/24\n    dnsDomain: cluster.local\n    nodePortRange: 30000-32767\n',
+    '    plugin: routed\n    machineSubnet: 10.99.0.0/24\n    dnsDomain: cluster.local\n    nodePortRange: 30000-32767\n    encapsulation: vxlan\n    mtu: 1450\n',
   )
   .replace(
     '  machines:\n',

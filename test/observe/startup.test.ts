@@ -20,7 +20,7 @@ const process = (...argv) => `process ${base64(`${argv.join('\0')}\0`)}`
 const network = (content, file = '10-quorate.conflist') =>
   `network ${base64(content)} /etc/cni/net.d/${file}`
 
-const quorateNetwork = network(renderCniConfig('10.244.0.0/24'))
+const quorateNetwork = network(renderCniConfig(['10.244.0.0/24']))
 const names = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
 
 const healthyLines = [

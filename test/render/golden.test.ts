@@ -87,7 +87,7 @@ const texts: Record<string, () => string> = {
   'sysctl-node': () => renderSysctl(stacked(), named(stacked(), 'w-1')),
   'sysctl-nginx-colocated': () => renderSysctl(colocated(nginx), named(colocated(), 'm-1')),
   hosts: () => renderHostsBlock(stacked()),
-  'cni-conflist': () => renderCniConfig('10.244.3.0/24'),
+  'cni-conflist': () => renderCniConfig(['10.244.3.0/24']),
   objects: () =>
     clusterObjects(stacked())
       .map((o) => stringify(o))

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
+import { omitSections } from '../../src/render/script-sections.js'
 
 let dir = ''
 
@@ -57,7 +58,7 @@ esac`,
   for (const name of ['systemctl', 'pkill']) fakeCommand(name, `echo "${name} $*" >> ${dir}/log`)
   fakeCommand('firewall', `echo "firewall $1 $POD_SUBNET" >> ${dir}/log`)
 
-  const script = guestFile('services/network-watch.sh')
+  const script = omitSections(guestFile('services/network-watch.sh'), 'VXLAN')
     .replaceAll('/etc/quorate/', `${dir}/`)
     .replace('/proc/sys/net/$1', `${dir}/$(cat ${dir}/check)/\${1#ipv4/}`)
     .replace(/\$\{0%.{3}/, dir)

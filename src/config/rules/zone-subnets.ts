@@ -107,7 +107,7 @@ export const componentsWorkAcrossSubnets: Rule = ({ cluster }) => {
     [
       cluster.network.plugin.kind === 'routed',
       'the network plugin routed',
-      'set spec.network.plugin to { manifest: FILE } or none, and use a plugin with tunnels, such as Cilium, Calico or flannel',
+      'set spec.network.plugin to { manifest: FILE } or none, and use a plugin with tunnels, such as Cilium, Calico or flannel. Or replace zoneSubnets with one machineSubnet that contains them all, and set spec.network.encapsulation to vxlan',
     ],
     [
       cluster.loadBalancer !== undefined,

@@ -2,6 +2,8 @@ import { getIpv6PodCidr } from '../../config/pod-cidr.js'
 import { type Cluster, type MachineSpec, nodes } from '../../model/cluster.js'
 import { libexec, type ManagedFile } from '../../model/managed-file.js'
 import { guestFile } from '../../package.js'
+import { usesVxlan } from '../pod-network/model.js'
+import { renderVxlanNextHop } from '../pod-network/render.js'
 import { getIpv6Address, ipv6Addresses, ipv6Subnets } from './model.js'
 
 export const ipv6ScriptPath = `${libexec}/network-ipv6`
@@ -34,10 +36,13 @@ export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<st
 export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string): ManagedFile[] => {
   if (!forwardsIpv6(cluster, machine)) return []
 
+  const renderNextHop = (node: MachineSpec): string =>
+    usesVxlan(cluster) ? renderVxlanNextHop(node, 6) : `via ${getIpv6Address(node)}`
+
   const renderRoute = (node: MachineSpec): string =>
     node.name === machine.name
       ? `unreachable ${getIpv6PodCidr(cluster, node)} metric 2000\n`
-      : `${getIpv6PodCidr(cluster, node)} via ${getIpv6Address(node)}\n`
+      : `${getIpv6PodCidr(cluster, node)} ${renderNextHop(node)}\n`
 
   return [
     { path: ipv6ScriptPath, content: guestFile('services/network-ipv6.sh'), mode: 0o755, unit },

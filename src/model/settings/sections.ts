@@ -8,6 +8,7 @@ import { machineSettings } from './machine.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
 import { dnsSettings, machineNodeSettings, nodeSettings } from './nodes.js'
 import { featureSettings } from './of-features.js'
+import { podNetworkSettings } from './pod-network.js'
 import { securitySettings } from './security.js'
 import { loadBalancerSettings, networkSettings } from './services.js'
 
@@ -34,6 +35,7 @@ export const sections = {
     ...networkSettings,
     ...networkIpv6Settings,
     ...zoneSubnetSettings,
+    ...podNetworkSettings,
   },
   controlPlane: {
     ...controlPlaneSettings,
