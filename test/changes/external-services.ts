@@ -39,6 +39,27 @@ export const startBalancer = (
   ])
 }
 
+/** Like `startBalancer`, with the health checks that a drill needs. Writes its files to `dir`. */
+export const startCheckingBalancer = (namespace, dir, address, servers) => {
+  const config = join(dir, 'balancer.cfg')
+  writeFileSync(
+    config,
+    `listen api
+  bind ${address}:6443
+  timeout connect 500ms
+  timeout check 2s
+  timeout client 1h
+  timeout server 1h
+  option redispatch 1
+  option httpchk GET /readyz
+  default-server check check-ssl verify none inter 1s fall 2 rise 1 on-marked-down shutdown-sessions
+${servers.map((server) => `  server ${server} ${server}:6443\n`).join('')}`,
+  )
+
+  addAddress(namespace, address)
+  spawnInNamespace(namespace, join(dir, 'balancer.log'), ['haproxy', '-n', '1000', '-f', config])
+}
+
 export interface UserEtcd {
   caFile: string
   certFile: string
