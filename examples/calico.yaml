@@ -37,7 +37,8 @@ spec:
               ipPools:
                 - name: default-ipv4-ippool
                   cidr: 10.244.0.0/16
-                  encapsulation: VXLANCrossSubnet
+                  # Clouds drop packets from pod addresses also within a subnet, so VXLANCrossSubnet does not work there.
+                  encapsulation: VXLAN
                   natOutgoing: Enabled
                   blockSize: 26
                   nodeSelector: all()
