@@ -389,6 +389,7 @@ To investigate:
     `A pod on this machine cannot resolve kubernetes.default, or cannot reach the API there. "no
 such host" and "server misbehaving": a problem with CoreDNS or the route to it. "i/o timeout" and
 "connection refused": a problem with kube-proxy on this machine or the route between machines.
+Most clouds drop packets from pod addresses, unless spec.network.encapsulation is vxlan.
 
 To investigate:
   quorate kubectl -n kube-system logs -l k8s-app=kube-dns
@@ -396,12 +397,14 @@ To investigate:
   ),
   'Q5803 pod-cannot-reach-pod': defineCheckProblem(
     'Pods on different machines cannot reach each other',
-    'find the cause: quorate ssh {machine} -- ip route',
+    'check that the network lets pod traffic pass: a cloud needs encapsulation, and its UDP port open. Other causes: quorate explain Q5803',
     `A pod on this machine cannot reach a pod on another machine. With the routed network plugin,
-one of the two machines has no route to the other's pod subnet, or does not forward packets. With
-your own network plugin, check its agent on both machines.
+the network between them may drop packets from pod addresses, or with VXLAN those to UDP port 4789.
+Or one of the two has no route to the other's pod subnet, or does not forward packets. With your
+own network plugin, check its agent on both machines.
 
 To investigate:
+  quorate ssh NAME -- ip route
   quorate ssh NAME -- sysctl net.ipv4.ip_forward
   quorate kubectl get nodes -o custom-columns=NAME:.metadata.name,CIDR:.spec.podCIDR`,
   ),
