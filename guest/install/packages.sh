@@ -29,6 +29,7 @@ missing=
 record=
 : > "$masked_list.next"
 if [ -e "$masked_list" ]; then
+  packages_require_unlocked
   missing=$(packages_resume)
   if [ -z "$missing" ]; then finish; else cat "$masked_list" > "$masked_list.next"; fi
 fi
@@ -61,6 +62,7 @@ if [ -z "$missing" ]; then
   exit 0
 fi
 
+packages_require_unlocked
 mv "$masked_list.next" "$masked_list"
 while read -r unit; do systemctl mask --quiet "$unit" 2>/dev/null; done < "$masked_list"
 

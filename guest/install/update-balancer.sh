@@ -15,6 +15,7 @@ is_outdated() {
   [ "${pid:-0}" != 0 ] && ! [ "/proc/$pid/exe" -ef "${1#*:}" ]
 }
 
+packages_require_unlocked
 # shellcheck disable=SC2086 # a list
 packages_download $packages
 if [ -n "$hand_over" ]; then

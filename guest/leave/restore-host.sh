@@ -116,7 +116,7 @@ remove_unused_packages() {
     # shellcheck disable=SC2046,SC2086 # lists
     systemctl is-active --quiet $(echo "$units" | tr , ' ') ||
       packages_have_edits $packages ||
-      packages_remove $packages
+      { packages_require_unlocked && packages_remove $packages; }
   done < $before/packages
 }
 
@@ -145,7 +145,7 @@ keep_takeover_backup() {
 # Deletes entries by name. If the operator runs quorate on this host, the state directory also holds
 # their cluster keys, labs and backups.
 remove_state() {
-  rm -rf /etc/quorate $state/stamps $state/install $state/restore $state/drill $state/new-services
+  rm -rf /etc/quorate $state/stamps $state/install $state/restore $state/drill $state/new-services*
   rm -rf $state/backup-problem $state/newest-backup $state/proven-backup \
     $state/backup-authorities $state/backup.??????
   rm -rf $state/set-aside $state/written $state/restart

@@ -1,6 +1,15 @@
 #!/bin/sh
 # The package manager interface of the other scripts, implemented for apt. dnf.sh has the same
 # functions. All take Debian package names, where A|B means the first that the distribution has.
+#   lock_holder  the text of lock-holder.pl
+
+# Ends the script if another process uses apt or dnf. src/machine/package-lock.ts recognizes the
+# message, waits for that process, and runs the script again.
+packages_require_unlocked() {
+  [ -n "$(perl -e "${lock_holder:?}")" ] || return 0
+  echo 'Could not get lock of the package manager' >&2
+  exit 1
+}
 
 # The names on this host, with all alternatives.
 packages_named() { echo "$*" | tr '|' ' '; }
@@ -32,24 +41,13 @@ apt_install() {
 
   # needrestart would restart services of the host after an upgrade of a library.
   # shellcheck disable=SC2086 # a list of packages
-  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
-    apt-get install -y -qq --no-install-recommends --no-remove \
-    -o DPkg::Lock::Timeout=120 $chosen < /dev/null >&2
+  LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+    apt-get install -y -qq --no-install-recommends --no-remove $chosen < /dev/null >&2
 }
 
-# Waits for another process that updates the lists of packages, for example after a boot. apt itself
-# waits only for the lock of dpkg.
-apt_update() {
-  for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
-    output=$(LC_ALL=C apt-get update -qq 2>&1) && return
-    case $output in *'Could not get lock'*) sleep 10 ;; *) break ;; esac
-  done
-
-  echo "$output" >&2
-  return 1
+packages_install() {
+  apt_install "$@" || { LC_ALL=C apt-get update -qq < /dev/null >&2 && apt_install "$@"; }
 }
-
-packages_install() { apt_install "$@" || { apt_update && apt_install "$@"; }; }
 
 # Reads the lists of all repositories. Fails if one does not respond.
 packages_refresh() {

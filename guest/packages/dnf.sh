@@ -31,7 +31,7 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
   dnf_yes() { dnf --assumeyes --quiet --setopt=install_weak_deps=False "$@" < /dev/null >&2; }
   packages_install() {
     # shellcheck disable=SC2046 # a list
-    dnf_yes install $(packages_named "$@") && return
+    dnf_yes --setopt=exit_on_lock=True install $(packages_named "$@") && return
     case " $* " in
       *' age '*) echo 'age is in the repository EPEL: dnf install epel-release' >&2 ;;
     esac

@@ -71,7 +71,7 @@ export const compileModules = async (
 
       for (const pin of missing) {
         const list = async (): Promise<{ pin: ModulePin; packages: Packages }> => {
-          if (pin.cgo) await ensureHostPackages(emit, 'runc')
+          if (pin.cgo) await ensureHostPackages(emit, 'runc', signal)
           const modulePackages = await listPackages(join(dir, pin.module), pin, signal)
           progress.set(
             pin.name,

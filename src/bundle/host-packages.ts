@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { fallBackTo } from '../base/trace.js'
+import { retryAfterPackageLock } from '../machine/package-lock.js'
 import { runProcess } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
@@ -56,14 +57,35 @@ export const missingPackages = (
     .filter(([, files]) => !files.split(':').some((file) => exists(file)))
     .map(([pkg]) => pkg)
 
+const thisComputer = {
+  name: 'this computer',
+  sh: (script: string) => runProcess(['sh', '-c', script]),
+}
+
+const runApt = async (packages: string): Promise<void> => {
+  const script = `export DEBIAN_FRONTEND=noninteractive LC_ALL=C
+install() { apt-get install -y -qq --no-install-recommends ${packages}; }
+install || { apt-get update -qq && install; }`
+  const result = await runProcess(['sh', '-c', script], { timeoutMs: 600_000, allowFailure: true })
+  if (result.exit === 0) return
+
+  throw problemError('host-package-missing', { packages, reason: result.stderr.trim().slice(-300) })
+}
+
 let lastInstall: Promise<unknown> = Promise.resolve()
 
 /**
  * Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once
  * at a time.
  */
-export const ensureHostPackages = (emit: Emit, purpose: HostPackagePurpose): Promise<void> => {
-  const install = lastInstall.then(() => installPackages(emit, purpose, missingPackages(purpose)))
+export const ensureHostPackages = (
+  emit: Emit,
+  purpose: HostPackagePurpose,
+  signal?: AbortSignal,
+): Promise<void> => {
+  const install = lastInstall.then(() =>
+    installPackages(emit, purpose, missingPackages(purpose), process.getuid?.(), signal),
+  )
   lastInstall = install.catch(fallBackTo(undefined))
   return install
 }
@@ -77,6 +99,7 @@ export const installPackages = async (
   purpose: HostPackagePurpose,
   missing: readonly string[],
   uid = process.getuid?.(),
+  signal?: AbortSignal,
 ): Promise<void> => {
   if (missing.length === 0) return
 
@@ -89,15 +112,5 @@ export const installPackages = async (
     text: `installing on this computer, ${reasons[purpose]}: ${packages}`,
   })
 
-  // A new computer often installs updates in the background, which holds the dpkg lock.
-  const script = `export DEBIAN_FRONTEND=noninteractive
-install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=120 ${packages}; }
-install || { apt-get update -qq && install; }`
-  const result = await runProcess(['sh', '-c', script], { timeoutMs: 600_000, allowFailure: true })
-  if (result.exit !== 0) {
-    throw problemError('host-package-missing', {
-      packages,
-      reason: result.stderr.trim().slice(-300),
-    })
-  }
+  await retryAfterPackageLock(thisComputer, () => runApt(packages), { signal })
 }

@@ -54,7 +54,7 @@ export const ensurePauseBinary = async (
   { cache, emit, options }: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
 ): Promise<BinaryLocations['labels']> => {
   if (labels.has('pause')) return labels
-  if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause')
+  if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause', options.signal)
   await cache.produce(pauseLabel, (out) => compilePause(out, options.signal), options)
   return new Map([...labels, ['pause', pauseLabel]])
 }

@@ -132,7 +132,7 @@ export const ensureRootfs = async (
   options: ProduceOptions,
 ): Promise<string> => {
   const label = rootfsLabel(debian)
-  if (!cache.find(label)) await ensureHostPackages(emit, 'rootfs')
+  if (!cache.find(label)) await ensureHostPackages(emit, 'rootfs', options.signal)
 
   const build = (outDir: string, reportProgress: ReportAmount): Promise<void> =>
     withDebianSource(debian.suite, options, (source) =>

@@ -161,6 +161,7 @@ export const problemCodes = {
   'upload-incomplete': 'Q3011',
   'disk-full': 'Q3012',
   'ssh-socket-folder-not-private': 'Q3013',
+  'package-manager-locked': 'Q3018',
   'one-processor': 'Q3020',
   'ssh-address-of-other-host': 'Q3021',
   'root-required': 'Q3501',

@@ -2,6 +2,7 @@
 // virtual IP manager (keepalived or Pacemaker).
 
 import { guestScript } from '../machine/guest-script.js'
+import { retryAfterPackageLock } from '../machine/package-lock.js'
 import { packageScript } from '../machine/package-script.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import { balancers } from '../model/cluster.js'
@@ -136,6 +137,36 @@ const planHandover = async (
   }
 }
 
+const updatePackages = async (ctx: StepContext, machine: string): Promise<void> => {
+  const { services, packages } = buildScriptParameters(ctx, machine)
+  const output = await queryPackages(ctx, machine, false)
+  const upgradablePackages = parsePackageUpdate(output).packages.map(({ name }) => name)
+  const relatedPackages = output.match(/(?<=^Part )\S+/gm) ?? []
+  const balancerPackages = new Set([...packages.split(' '), ...relatedPackages])
+
+  const { units, problem: refusal } = await planHandover(ctx, machine)
+  if (refusal) throw new ProblemError(refusal)
+
+  const script = packageScript('install/update-balancer.sh', {
+    services,
+    // Dependencies are not listed, because apt would mark them as manually installed.
+    packages: [...balancerPackages].filter((name) => upgradablePackages.includes(name)).join(' '),
+    hand_over: units.join(' '),
+  })
+
+  const target = ctx.fleet.machine(machine)
+  const { exit, stderr } = await target.sh(
+    guestScript('install/run-unit.sh', { unit: updateUnit, script }),
+    {
+      timeoutMs: updateTimeoutMs,
+      allowFailure: true,
+    },
+  )
+
+  ctx.invalidateCache(machine)
+  if (exit !== 0) throw createUpdateError(machine, stderr)
+}
+
 /** Updates the packages of a load balancer, after handing the virtual IP over to another one. */
 export const updateBalancerPackages: StepWork = {
   observe: async (ctx, machine) => {
@@ -148,33 +179,9 @@ export const updateBalancerPackages: StepWork = {
 
     return { state: 'todo', reason, interrupts: ['entry'] }
   },
-  run: async (ctx, machine) => {
-    const { services, packages } = buildScriptParameters(ctx, machine)
-    const output = await queryPackages(ctx, machine, false)
-    const upgradablePackages = parsePackageUpdate(output).packages.map(({ name }) => name)
-    const relatedPackages = output.match(/(?<=^Part )\S+/gm) ?? []
-    const balancerPackages = new Set([...packages.split(' '), ...relatedPackages])
-
-    const { units, problem: refusal } = await planHandover(ctx, machine)
-    if (refusal) throw new ProblemError(refusal)
-
-    const script = packageScript('install/update-balancer.sh', {
-      services,
-      // Dependencies are not listed, because apt would mark them as manually installed.
-      packages: [...balancerPackages].filter((name) => upgradablePackages.includes(name)).join(' '),
-      hand_over: units.join(' '),
-    })
-
-    const target = ctx.fleet.machine(machine)
-    const { exit, stderr } = await target.sh(
-      guestScript('install/run-unit.sh', { unit: updateUnit, script }),
-      {
-        timeoutMs: updateTimeoutMs,
-        allowFailure: true,
-      },
-    )
-
-    ctx.invalidateCache(machine)
-    if (exit !== 0) throw createUpdateError(machine, stderr)
-  },
+  // The other load balancers can fail during a wait, so each attempt plans its own handover.
+  run: (ctx, machine) =>
+    retryAfterPackageLock(ctx.fleet.machine(machine), () => updatePackages(ctx, machine), {
+      signal: ctx.signal,
+    }),
 }

@@ -120,6 +120,16 @@ incomplete file is never used.`,
 first, so existing files are unchanged.`,
     exit: 1,
   },
+  'Q3018 package-manager-locked': {
+    title: 'Package manager is locked',
+    message: '{holder} has locked the package manager of {host}, and {reason}',
+    remedy:
+      'answer it if it waits in a terminal. If it hangs, run as root on {host}: kill -9 {pids}, and with apt then dpkg --configure -a. Run the same command again',
+    explain: `Only one process can change packages at a time, and many hosts upgrade theirs after the
+first boot. quorate waits while that process or its children read, write or compute, and never stops
+it. systemctl status PID shows what started it. Do not delete the lock files.`,
+    exit: 1,
+  },
   'Q3013 ssh-socket-folder-not-private': {
     title: 'Directory for SSH sockets is not private',
     message: 'other users own {dir} or can access it',

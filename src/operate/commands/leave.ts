@@ -193,7 +193,7 @@ const buildRemovalTree = (
     },
     'removal/host': {
       observe: (_, name) => observeHost(fleet, name, caDigests, lostHosts),
-      run: async (_, name) => removeCluster(fleet.machine(name), caDigests),
+      run: async (ctx, name) => removeCluster(fleet.machine(name), caDigests, ctx.signal),
     },
     'removal/keys': {
       observe: async () =>

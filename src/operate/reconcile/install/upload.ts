@@ -12,6 +12,7 @@ import type { Fleet } from '../../../machine/fleet.js'
 import { requireSpace } from '../../../machine/free-space.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
+import { retryAfterPackageLock } from '../../../machine/package-lock.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Emit } from '../../../model/event.js'
@@ -197,7 +198,8 @@ export const createBundleUploader =
       })
 
     report('Debian packages')
-    await installPackages(cluster, fleet, spec, emit, signal)
+    const install = (): Promise<void> => installPackages(cluster, fleet, spec, emit, signal)
+    await retryAfterPackageLock(machine, install, { signal })
 
     // If the bundle is already installed, only a package was missing, for example after a change
     // from haproxy to nginx.

@@ -146,7 +146,7 @@ const toLeavingMachines = ({ machines, target, responds }: PreviousCluster): Lea
     },
     remove: async (name, ctx) => {
       await warnOfEtcdCopies(ctx, fleet.machine(name))
-      await removeCluster(fleet.machine(name), await readClusterCADigests(target))
+      await removeCluster(fleet.machine(name), await readClusterCADigests(target), ctx.signal)
     },
   }
 }

@@ -1,6 +1,7 @@
 import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
+import { retryAfterPackageLock } from '../../../machine/package-lock.js'
 import { packageScript } from '../../../machine/package-script.js'
 import { guestFile } from '../../../package.js'
 import { vipManagerFilePaths } from '../../../steps/packaged-binaries.js'
@@ -29,9 +30,12 @@ export const renderClusterRemovalScript = (caDigests: readonly string[]): string
 export const removeCluster = async (
   machine: Machine,
   caDigests: readonly string[],
+  signal?: AbortSignal,
 ): Promise<void> => {
   await machine.sh(renderClusterRemovalScript(caDigests), { timeoutMs: 600_000 })
-  await machine.sh(packageScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
+
+  const script = packageScript('leave/restore-host.sh')
+  await retryAfterPackageLock(machine, () => machine.sh(script, { timeoutMs: 600_000 }), { signal })
 }
 
 /**

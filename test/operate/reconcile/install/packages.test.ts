@@ -74,24 +74,13 @@ describe('packages on a host in use', () => {
     ])
   })
 
-  it('waits for another process that updates the package lists', () => {
-    stubCommand('sleep', `: > ${dir}/free`)
-    const failWithLock =
-      'echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 9 (apt-get)" >&2; exit 100'
-    stubCommand(
-      'apt-get',
-      `case "$1 $([ -e ${dir}/free ] || echo busy)" in "install busy") exit 100 ;; "update busy") ${failWithLock} ;; esac`,
-    )
+  it('changes nothing while another process uses the package manager', () => {
+    writeFileSync(join(dir, 'perl'), '#!/bin/sh\necho apt-get\n', { mode: 0o755 })
+    expect(run()).toEqual([])
 
-    const calls = run().flatMap((line) => /^(apt-get \w+|sleep)/.exec(line)?.[0] ?? [])
-
-    expect(calls).toEqual([
-      'apt-get install',
-      'apt-get update',
-      'sleep',
-      'apt-get update',
-      'apt-get install',
-    ])
+    // An interrupted installation.
+    writeFileSync(join(dir, 'new-services'), 'keepalived.service\n')
+    expect(run()).toEqual([])
   })
 
   it('enables services again after a run that was killed during apt', () => {
