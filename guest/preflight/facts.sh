@@ -66,6 +66,9 @@ echo "cgroup $(stat -fc %T /sys/fs/cgroup)"
     grep -q 1 /sys/fs/selinux/enforce || grep -q '^SELINUX=enforcing' /etc/selinux/config
   } && echo "selinux enforcing"
 
+[ -e /sys/kernel/security/apparmor ] && [ -e /sbin/apparmor_parser ] &&
+  grep -q 1 /proc/sys/kernel/apparmor_restrict_unprivileged_unconfined && echo "apparmor stacks"
+
 echo "ip $(ip -j -4 addr show)"
 echo "ip6 $(ip -j -6 addr show scope global)"
 echo "overcommit $(cat /proc/sys/vm/overcommit_memory)"

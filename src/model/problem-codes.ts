@@ -320,6 +320,7 @@ export const problemCodes = {
   'operating-system-not-tried': 'Q4230',
   'host-lacks-programs': 'Q4231',
   'virtual-ip-in-several-subnets': 'Q4232',
+  'apparmor-denies-signals': 'Q4238',
   'last-replica-without-place': 'Q4301',
   'pods-return-to-node': 'Q4302',
   'pods-held-by-silent-node': 'Q4303',

@@ -38,6 +38,8 @@ export interface HostFacts {
   diskLatencyMs?: number
   cgroupVersion: 1 | 2
   selinux: boolean
+  /** Set if AppArmor is on, and kernel.apparmor_restrict_unprivileged_unconfined is 1. */
+  stacksAppArmorProfiles?: boolean
   /** vm.overcommit_memory. 2 = the kernel does not promise more memory than there is. */
   overcommit: number
   /**
@@ -162,6 +164,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     ...(latency ? { diskLatencyMs: Number(latency) / 1000 } : {}),
     cgroupVersion: getValue('cgroup') === 'cgroup2fs' ? 2 : 1,
     selinux: getValue('selinux') === 'enforcing',
+    ...(getValue('apparmor') === 'stacks' ? { stacksAppArmorProfiles: true } : {}),
     overcommit: Number(getValue('overcommit')),
     ...(rebootsAt ? { rebootsAt } : {}),
     addresses: parseIpAddresses(getValue('ip')),

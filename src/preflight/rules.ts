@@ -14,6 +14,7 @@ import {
 import { cpuCount, disk, diskLatency, memory, swap } from './rules/resources.js'
 import { containerdDirectories, containers, leftovers, services } from './rules/software.js'
 import {
+  appArmor,
   automaticReboot,
   cgroups,
   cpuArchitecture,
@@ -35,6 +36,7 @@ export const rules: readonly Rule[] = [
     modules,
     cgroups,
     selinux,
+    appArmor,
     automaticReboot,
   ],
   ...[cpuCount, memory, overcommitment, swap, disk, diskLatency],

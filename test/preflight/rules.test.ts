@@ -145,6 +145,7 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ cgroupVersion: 1 }, ['cgroup-version-1']],
   [{ selinux: true }, ['selinux-enforcing (warning)']],
   ['reboots 02:00\n', ['host-reboots-itself (warning)']],
+  ['apparmor stacks\n', ['apparmor-denies-signals (warning)']],
   ['overcommit 2\n', ['host-memory-strict (warning)']],
   [{ cpus: 1 }, ['one-processor (warning)']],
   [{ memoryBytes: 1024 ** 3 }, ['host-memory-small (warning)']],

@@ -99,6 +99,21 @@ To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrad
 can stay enabled.`,
     exit: 1,
   },
+  'Q4238 apparmor-denies-signals': {
+    title: 'AppArmor denies signals in containers',
+    message:
+      'on this host, AppArmor does not let the processes of kubectl exec and of exec probes send signals',
+    remedy:
+      'if your pods need that, run as root on {machine}: echo kernel.apparmor_restrict_unprivileged_unconfined=0 > /etc/sysctl.d/99-apparmor-exec.conf && sysctl -p /etc/sysctl.d/99-apparmor-exec.conf',
+    explain: `With kernel.apparmor_restrict_unprivileged_unconfined=1, these processes get a label
+that the default profile of containerd does not match. Commands such as kill and timeout then fail,
+also in lifecycle hooks. The main process of a container is not affected.
+
+quorate does not change the setting: with 0, local users can enter any AppArmor profile, and so avoid
+Ubuntu's restriction of user namespaces. Instead, a pod can choose another profile in
+securityContext.appArmorProfile.`,
+    exit: 1,
+  },
   'Q4229 host-memory-strict': {
     title: 'Kernel setting for memory changes',
     message: 'vm.overcommit_memory is 2 on this host, but the kubelet sets it to 1',

@@ -127,6 +127,18 @@ export const selinux: Rule = (subject) => {
 }
 
 /**
+ * `runc exec` drops its capabilities before it enters the container's profile, so such a kernel
+ * labels the process `PROFILE//&unconfined`. The signal rules of containerd do not match that label
+ * (containerd/containerd#12886).
+ */
+export const appArmor: Rule = (subject) => {
+  const { cluster, machine, facts } = subject
+  if (!facts.stacksAppArmorProfiles) return []
+
+  return nodes(cluster).includes(machine) ? [warning(subject, 'apparmor-denies-signals')] : []
+}
+
+/**
  * unattended-upgrades and dnf-automatic do not wait for other machines, so hosts could reboot
  * together. With the default settings, they never reboot.
  */
