@@ -108,7 +108,7 @@ describe('./quorate on a fresh clone', () => {
 
   describe('without a usable Node', () => {
     /** `curl` copies an archive whose node starts the real one. */
-    const serve = (digest?: string): void => {
+    const serve = (digest?: string, node = process.execPath): void => {
       writeFileSync(join(clone, 'bin/node'), '#!/bin/sh\necho 18.20.4\n', { mode: 0o755 })
       writeFileSync(
         join(clone, 'bin/curl'),
@@ -119,11 +119,9 @@ describe('./quorate on a fresh clone', () => {
       )
 
       mkdirSync(join(clone, 'made/node-v24/bin'), { recursive: true })
-      writeFileSync(
-        join(clone, 'made/node-v24/bin/node'),
-        `#!/bin/sh\nexec ${process.execPath} "$@"\n`,
-        { mode: 0o755 },
-      )
+      writeFileSync(join(clone, 'made/node-v24/bin/node'), `#!/bin/sh\nexec ${node} "$@"\n`, {
+        mode: 0o755,
+      })
 
       spawnSync('tar', ['-C', join(clone, 'made'), '-czf', join(clone, 'node.tar.gz'), 'node-v24'])
       const actualDigest = createHash('sha256')
@@ -145,6 +143,28 @@ describe('./quorate on a fresh clone', () => {
 
       const secondRun = run(['y'])
       expect([secondRun.stdout, secondRun.stderr]).toEqual(['one y\n', ''])
+    })
+
+    it.each(['x86_64', 'arm64'])('does not download Node for Linux on a Mac with %s', (cpu) => {
+      serve()
+      const uname = `#!/bin/sh\nif [ "$1" = -m ]; then echo ${cpu}; else echo Darwin; fi\n`
+      writeFileSync(join(clone, 'bin/uname'), uname, { mode: 0o755 })
+      const { stderr } = run()
+
+      expect(stderr).not.toContain('downloading')
+      expect(stderr).toContain('install Node 20.19 or newer by hand')
+    })
+
+    it('does not keep a download that cannot run', () => {
+      serve(undefined, 'false')
+      expect(run().stderr).toMatch(/does not run on this computer.*by hand/s)
+    })
+
+    it("prefers the computer's Node to an earlier download that cannot run", () => {
+      mkdirSync(join(clone, '.quorate/node/bin'), { recursive: true })
+      writeFileSync(join(clone, '.quorate/node/bin/node'), '#!/bin/sh\nexit 126\n', { mode: 0o755 })
+
+      expect(run(['x']).stdout).toBe('one x\n')
     })
 
     it('does not use a file with another digest, and names the next step', () => {
