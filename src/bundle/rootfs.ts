@@ -1,8 +1,8 @@
 // Builds the Debian root file system of lab machines with mmdebstrap, from the `debian` section of
 // bundle.yaml. In mmdebstrap's hooks, "$1" is the new root directory.
 
-import { rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { chmod, copyFile, rm, writeFile } from 'node:fs/promises'
+import { extname, join } from 'node:path'
 import { runProcess, shellQuote } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
@@ -84,11 +84,16 @@ const buildRootfs = async (
   await writeFile(settingsPath, source.settings, { mode: 0o600 })
   await writeFile(sourcesPath, renderSourcesList(source.mirror, debian.suite), { mode: 0o600 })
 
+  // If the user _apt can reach `dir`, apt verifies as that user, who may not reach the original.
+  const keyringPath = join(dir, `keyring${extname(source.keyring)}`)
+  await copyFile(source.keyring, keyringPath)
+  await chmod(keyringPath, 0o644)
+
   const argv: [string, ...string[]] = [
     'mmdebstrap',
     '--variant=minbase',
     '--mode=root',
-    `--keyring=${source.keyring}`,
+    `--keyring=${keyringPath}`,
     `--aptopt=${settingsPath}`,
     `--include=${debian.packages.join(',')}`,
     `--extract-hook=${dpkgSetupHook}`,
@@ -120,7 +125,7 @@ const buildRootfs = async (
     throw problemError('root-filesystem-failed', { output: result.stderr.trim().slice(-600) })
   }
 
-  await Promise.all([rm(settingsPath), rm(sourcesPath)])
+  await Promise.all([rm(settingsPath), rm(sourcesPath), rm(keyringPath)])
   reportProgress(stages.length, stages.length, 'stages')
 }
 

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import {
+  chmodSync,
   chownSync,
   cpSync,
   existsSync,
@@ -11,8 +12,10 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { afterAll, afterEach, expect, it, vi } from 'vitest'
+import { openCache } from '../../src/bundle/cache.js'
 import { unpackDebian, withDebianSource } from '../../src/bundle/debian-packages.js'
 import { findBundle } from '../../src/bundle/ready.js'
+import { ensureRootfs } from '../../src/bundle/rootfs.js'
 import { defaults } from '../../src/config/defaults.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { mayUnshare, runInSandbox } from './inside.js'
@@ -87,6 +90,22 @@ it('the keys of Debian 11 are sufficient for Debian 13, and other keys are named
   await expect(withDebianSource('trixie', {}, async () => {})).rejects.toMatchObject({
     problem: { code: problemCodes['debian-keys-too-old'] },
   })
+})
+
+it.skipIf(!mayUnshare())('a private keyring works with a cache that all can read', async () => {
+  const keyring = join(mkdtempSync(join(dir, 'private-')), 'keys.gpg')
+  cpSync('/usr/share/keyrings/debian-archive-keyring.gpg', keyring, { dereference: true })
+  vi.stubEnv('QUORATE_DEBIAN_KEYRING', keyring)
+
+  const cacheDir = join(dir, 'public')
+  mkdirSync(cacheDir)
+  for (const path of [dir, cacheDir]) chmodSync(path, 0o755)
+
+  // The unknown package ends the build as soon as apt has verified the lists.
+  const debian = { suite: 'bookworm', packages: ['quorate-absent'], disable: [], mask: [] }
+  await expect(ensureRootfs(openCache(cacheDir), debian, () => {}, {})).rejects.toThrow(
+    'Unable to locate package quorate-absent',
+  )
 })
 
 it('a mirror that does not respond is named without its password', async () => {
