@@ -124,15 +124,9 @@ const isLocalDiskError = (error: Error): boolean =>
     (error as NodeJS.ErrnoException).code ?? '',
   )
 
-/**
- * The reason of a failed request is in `cause`. If a server has several addresses, it contains one
- * for each.
- */
-const describeRequestError = (error: Error): string => {
-  const cause =
-    error.cause instanceof AggregateError ? (error.cause.errors[0] as unknown) : error.cause
-  return (cause instanceof Error && cause.message ? cause.message : error.message).slice(0, 200)
-}
+/** The reason of a failed request is in `cause`. */
+const describeRequestError = ({ cause, message }: Error): string =>
+  (cause instanceof Error && cause.message ? cause.message : message).slice(0, 200)
 
 const maxTextBytes = 4 << 20
 

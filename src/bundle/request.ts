@@ -7,6 +7,7 @@ import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
 import { fallBackTo } from '../base/trace.js'
 import { findProxyInEnvironment } from '../client/proxy.js'
+import { getAgentOptions } from './download-agents.js'
 import { trustedCAs } from './trusted-cas.js'
 
 export interface DownloadResponse {
@@ -57,7 +58,7 @@ const openTunnel = async (
       path,
       headers,
       signal,
-      agent: false,
+      ...getAgentOptions(proxy, signal),
       ...getTlsOptions(proxy),
     })
     .end()
@@ -82,11 +83,15 @@ const send = async (
   const requestOptions = { ...options, headers, signal, ...getTlsOptions(url) }
   let request: http.ClientRequest
   if (proxy === undefined) {
-    request = getHttpModule(url).request(url, requestOptions)
+    request = getHttpModule(url).request(url, {
+      ...requestOptions,
+      ...getAgentOptions(url, signal),
+    })
   } else if (url.protocol === 'http:') {
     request = getHttpModule(proxy).request(proxy, {
       ...requestOptions,
       ...getTlsOptions(proxy),
+      ...getAgentOptions(proxy, signal),
       path: url.href,
     })
   } else {

@@ -1,8 +1,9 @@
 // Opens TCP connections to ports of existing hosts, directly or through SSH port forwarding. A
 // "gateway" is the machine whose SSH connection does the forwarding.
 
-import { createConnection, type NetConnectOpts, type Socket } from 'node:net'
+import { createConnection, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ConnectTimeoutError, connectTcp } from '../base/connect-tcp.js'
 import { describeError } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
@@ -12,15 +13,15 @@ import type { SshMachine } from './ssh.js'
 type Dial = Fleet['dial']
 type DialOptions = Parameters<Dial>[2]
 
-const openSocket = (
-  connectOptions: NetConnectOpts,
+const openForwardedSocket = (
+  path: string,
   host: string,
   port: number,
   { timeoutMs, signal }: DialOptions,
 ): Promise<Socket> =>
   new Promise((resolve, reject) => {
     signal?.throwIfAborted()
-    const socket = createConnection(connectOptions)
+    const socket = createConnection(path)
 
     const cleanUp = (): void => {
       clearTimeout(timer)
@@ -61,7 +62,17 @@ const openSocket = (
 
 /** Connects from this computer. */
 export const dialDirectly: Dial = (host, port, options) =>
-  openSocket({ host, port, noDelay: true }, host, port, options)
+  connectTcp(host, port, options).catch((cause: Error) => {
+    options.signal?.throwIfAborted()
+
+    const isTimeout = cause instanceof ConnectTimeoutError
+    const reason = isTimeout ? `no answer within ${options.timeoutMs} ms` : cause.message
+    throw problemError(
+      'machine-port-unreachable',
+      { host, port, reason },
+      isTimeout ? {} : { cause },
+    )
+  })
 
 /** Connects from the first of these machines that can forward the port. */
 export const dialThroughSsh = async (
@@ -92,7 +103,7 @@ export const dialThroughSsh = async (
   })
 
   const remainingMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
-  return await openSocket({ path }, host, port, { ...options, timeoutMs: remainingMs })
+  return await openForwardedSocket(path, host, port, { ...options, timeoutMs: remainingMs })
 }
 
 /**

@@ -143,3 +143,18 @@ it('follows redirects, and sends credentials only to the first server', async ()
   expect(await get(`http://127.0.0.1:${first}/a`, { authorization: 'Bearer x' })).toBe('200 there')
   expect(authorizations).toEqual(['Bearer x', 'Bearer x', undefined])
 })
+
+it('verifies the certificate of a server, and reuses the connection', async () => {
+  const { key, cert } = await (await TestCa.make()).leaf('server', { dns: ['localhost'] })
+  const server = createTlsServer({ key, cert }, ({ socket }, response) =>
+    response.end(String(socket.remotePort)),
+  )
+  const url = `https://localhost:${await listen(server)}/`
+
+  await expect(get(url)).rejects.toMatchObject({
+    cause: { code: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' },
+  })
+
+  process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
+  expect(await get(url)).toBe(await get(url))
+})

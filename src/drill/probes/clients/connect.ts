@@ -1,9 +1,10 @@
 // Opens the TCP and TLS connections of the drill's load client. A failure names the stage that it
 // happened in, which tells whether a write may have reached the server.
 
-import { type Socket, connect as tcpConnect } from 'node:net'
+import type { Socket } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
+import { ConnectTimeoutError, connectTcp } from '../../../base/connect-tcp.js'
 import { fallBackTo } from '../../../base/trace.js'
 import type { NetworkPath } from './network-path.js'
 import type { ServerAddress } from './protocol.js'
@@ -78,27 +79,10 @@ export interface TlsTarget {
  * outage of 3 s look like 7 s.
  */
 const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
-  new Promise((resolve, reject) => {
-    const socket = tcpConnect({ ...address, noDelay: true })
-
-    const fail = (cause: string, stage: RequestStage = 'connect'): void => {
-      clearTimeout(timer)
-      // A late error of a socket without a listener must not crash the process.
-      socket.on('error', fallBackTo(undefined))
-      socket.destroy()
-      reject(new RequestFailure(stage, cause))
-    }
-
-    const timer = setTimeout(() => fail('timeout'), timeoutMs)
-    socket.once('error', (error: NodeJS.ErrnoException) =>
-      fail(describeNetworkError(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'),
-    )
-
-    socket.once('connect', () => {
-      clearTimeout(timer)
-      socket.removeAllListeners('error')
-      resolve(socket)
-    })
+  connectTcp(address.host, address.port, { timeoutMs }).catch((error: NodeJS.ErrnoException) => {
+    const stage = error.syscall === 'getaddrinfo' ? 'name' : 'connect'
+    const cause = error instanceof ConnectTimeoutError ? 'timeout' : describeNetworkError(error)
+    throw new RequestFailure(stage, cause)
   })
 
 /** The address of a server to try next. It stays the same while it accepts connections. */
