@@ -15,6 +15,8 @@ export interface RenderOptions {
   goThreads?: number
   /** Undefined = the packages and paths of Debian. */
   family?: 'rhel' | undefined
+  /** PRETTY_NAME of os-release(5). Undefined = that of a lab machine. */
+  os?: string | undefined
   /** File with the name servers for pods. Undefined = /etc/resolv.conf. */
   resolvConf?: string
   /** Number of CPUs of the machine. Absent = enough for a control plane. */

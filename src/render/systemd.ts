@@ -70,13 +70,25 @@ ExecStart=
 ${renderKubeletExecStart(binary)}`,
 })
 
+/** Debian from 12 and Ubuntu from 24.04. */
+const withoutHaproxyCheck = /^(Debian GNU\/Linux (?!1[01]\b)|Ubuntu (?!2[0-3]\.))/
+
+/**
+ * Whether the packaged unit may check the configuration before haproxy starts, as in Ubuntu 22.04.
+ * The unit itself cannot tell, because files are rendered before packages are installed.
+ */
+const mayCheckBeforeStart = ({ family, os }: RenderOptions): boolean => {
+  if (family === 'rhel') return true
+  return os ? !withoutHaproxyCheck.test(os) : false
+}
+
 const haproxyServiceLines = (
-  family: RenderOptions['family'],
+  options: RenderOptions,
 ): string => `${apiSocketUse.service}RuntimeDirectory=haproxy
 RuntimeDirectoryPreserve=yes
 # haproxy logs to the journal. Without its separate log socket, no mount namespace is created at each start.
 BindReadOnlyPaths=
-${family === 'rhel' ? '# The check of the distribution would not get the socket.\nExecStartPre=\n' : ''}`
+${mayCheckBeforeStart(options) ? '# The check of the distribution would not get the socket.\nExecStartPre=\n' : ''}`
 
 const nginxServiceLines = `# No configuration check at each start, which would take time: quorate writes a valid configuration.
 ExecStartPre=
@@ -90,7 +102,7 @@ TimeoutStopSec=10
  */
 export const renderProxyDropIn = (
   unit: 'haproxy' | 'nginx',
-  { lab, family }: RenderOptions,
+  options: RenderOptions,
 ): ManagedFile => ({
   path: `${unitDirectory}/${unit}.service.d/quorate.conf`,
   unit: `${unit}.service`,
@@ -102,5 +114,5 @@ ${unit === 'haproxy' ? apiSocketUse.unit : ''}StartLimitIntervalSec=0
 [Service]
 Restart=always
 RestartSec=10ms
-${unit === 'haproxy' ? haproxyServiceLines(family) : nginxServiceLines}${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
+${unit === 'haproxy' ? haproxyServiceLines(options) : nginxServiceLines}${options.lab ? '' : 'OOMScoreAdjust=-900\n'}`,
 })

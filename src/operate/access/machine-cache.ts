@@ -53,6 +53,7 @@ const getHostRenderOptions = (
   lab: facts.container !== undefined,
   isHost: true,
   family: facts.family,
+  os: facts.os,
   iface: findNetworkInterface(facts, cluster, spec),
   ...(facts.cpus > 0 ? { processors: facts.cpus } : {}),
   ...(facts.resolvConf ? { resolvConf: facts.resolvConf } : {}),
