@@ -14,6 +14,7 @@ import { runProcess } from '../../src/machine/process.js'
 import { guestFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
 import { demo } from '../demo.js'
+import { ensureSuiteRoot, renderSuiteCurl, suites } from '../real/suites.js'
 import { findS3ServerBinary, S3Server } from './support/s3-server.js'
 
 const binary = findS3ServerBinary()
@@ -178,7 +179,7 @@ describe.skipIf(!binary)(
       await location.remove(name)
     }
 
-    const roundTripFromControlPlane = async (name, overrides) => {
+    const roundTripFromControlPlane = async (name, overrides, prelude = '') => {
       stubEnvironment({})
       const [credentialsFile, script, config, file] = ['credentials', 'script', 'config', name].map(
         (fileName) => join(server.directory, fileName),
@@ -217,7 +218,8 @@ describe.skipIf(!binary)(
       for (const mebibytes of [64, 6]) {
         await writeFile(
           script,
-          guestFile('services/backup-bucket.sh').replace('part=$((64 ', `part=$((${mebibytes} `),
+          prelude +
+            guestFile('services/backup-bucket.sh').replace('part=$((64 ', `part=$((${mebibytes} `),
         )
         await run('put', file)
 
@@ -230,6 +232,11 @@ describe.skipIf(!binary)(
 
     it('is used from this computer', () => roundTripLocally('a space.age', {}))
     it('is used from a control plane', () => roundTripFromControlPlane('plain.age', {}))
+
+    it.each(suites)('is used from a control plane with the curl of Debian %s', async (suite) => {
+      const curl = renderSuiteCurl(await ensureSuiteRoot(suite))
+      await roundTripFromControlPlane(`${suite}.age`, {}, `${curl}\n`)
+    })
 
     it('accepts temporary credentials from both', async () => {
       requiresToken = true

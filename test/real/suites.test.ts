@@ -19,7 +19,7 @@ import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { describeApiResponses } from '../observe/api-responses.js'
 import { colocated, fast, named, stacked } from '../render/clusters.js'
 import { mayUnshare, runInSandbox } from './inside.js'
-import { ensureSuiteRoot, suites } from './suites.js'
+import { ensureSuiteRoot, renderSuiteCurl, suites } from './suites.js'
 
 const canRun = mayUnshare()
 if (!canRun) console.warn('SKIPPED: checks with the real binaries need root on Linux')
@@ -43,11 +43,7 @@ describe.skipIf(!canRun).each(suites)('the binaries of Debian %s', (suite) => {
     root = await ensureSuiteRoot(suite)
   })
 
-  describeApiResponses(() => {
-    const libraries = `$(printf %s: '${root}'/lib/*-linux-gnu '${root}'/usr/lib/*-linux-gnu)`
-    const loader = `$(find '${root}'/lib/ '${root}'/usr/lib -path '*-linux-gnu/ld-linux-*' | head -n 1)`
-    return `loader=${loader}; curl() { "$loader" --library-path "${libraries}" '${root}/usr/bin/curl' "$@"; }`
-  })
+  describeApiResponses(() => renderSuiteCurl(root))
 
   const runOn = async (cluster: Cluster, name: string, script: string, timing = fast) => {
     const machine = named(cluster, name)

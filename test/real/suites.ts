@@ -39,3 +39,10 @@ export const ensureSuiteRoot = async (suite: string): Promise<string> => {
     'root',
   )
 }
+
+/** Shell code after which `curl` is that of this root file system. */
+export const renderSuiteCurl = (root: string): string => {
+  const libraries = `$(printf %s: '${root}'/lib/*-linux-gnu '${root}'/usr/lib/*-linux-gnu)`
+  const loader = `$(find '${root}'/lib/ '${root}'/usr/lib -path '*-linux-gnu/ld-linux-*' | head -n 1)`
+  return `loader=${loader}; curl() { "$loader" --library-path "${libraries}" '${root}/usr/bin/curl' "$@"; }`
+}
