@@ -4,8 +4,13 @@
 #   ready    URL that responds when it is ready
 : "${ready:?}"
 
+is_server_ready() {
+  # shellcheck disable=SC2002 # AppArmor's profile for curl denies the file, but not a pipe.
+  cat /etc/kubernetes/pki/ca.crt | curl -sf --max-time 10 --cacert /dev/stdin "$ready" >/dev/null
+}
+
 begin_wait
-until curl -sf --max-time 10 --cacert /etc/kubernetes/pki/ca.crt "$ready" >/dev/null; do
+until is_server_ready; do
   # shellcheck disable=SC2046 # a list
   is_patient 60 $(own_pids kube-apiserver) || exit 1
   sleep 0.5

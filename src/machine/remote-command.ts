@@ -85,10 +85,21 @@ export const buildRemoteCommand = (
   const mark = `quorate-exit-255-${token}`
   const start = formatStartMarker(token)
   const seconds = Math.ceil(timeoutMs / 1000) + 2
-  const wrapper = `echo ${start}; ${addLocalBinToPath}; QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"; r=$?; [ "$r" -ne 255 ] || echo ${mark} >&2; exit "$r"`
 
   // One search can miss a process that is being forked, so it is repeated.
   const killScript = `for i in 1 2 3; do p=$(grep -lsz '^QUORATE_RUN=${token}$' /proc/[0-9]*/environ | tr -dc '0-9\\n'); [ -z "$p" ] && break; kill -9 $p; done 2>/dev/null; true`
+
+  const wrapper = [
+    `echo ${start}`,
+    addLocalBinToPath,
+    `QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"`,
+    'r=$?',
+    // The timeout of uutils 0.8 kills only its child, and exits with 124. That of GNU misses
+    // processes in other process groups, and exits with 137.
+    `case $r in 124 | 137) ${killScript} ;; 255) echo ${mark} >&2 ;; esac`,
+    'exit "$r"',
+  ].join('; ')
+
   return {
     line: `${buildRootPrefix(user)}sh -c ${shellQuote(wrapper)} sh ${formatShellCommand(argv)}`,
     killLine: `${buildRootPrefix(user)}sh -c ${shellQuote(killScript)}`,

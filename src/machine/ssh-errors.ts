@@ -75,7 +75,7 @@ export const isLoginThrottled = (stderr: string): boolean =>
  * reports that in the language of the host.
  */
 const sudoRefusalPattern =
-  /^sudo(-rs)?: .*(password|terminal|tty|authenticat|not allowed|not in the sudoers)|^env: .*sudo/m
+  /^sudo(-rs)?: .*(password|terminal|tty|authenticat|not allowed|not in the sudoers|I'm afraid)|^env: .*sudo/m
 
 /**
  * Matches sudo's requiretty option. "A terminal is required to read the password" has another

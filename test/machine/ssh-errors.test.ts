@@ -17,6 +17,7 @@ it.each([
   'sudo: a password is required',
   'sudo: a terminal is required to read the password',
   'sudo: interactive authentication is required',
+  "sudo: I'm sorry ops. I'm afraid I can't do that",
   'sudo-rs: interactive authentication is required',
   "env: 'sudo': No such file or directory",
 ])('recognises that the user cannot become root: %s', (output) => {

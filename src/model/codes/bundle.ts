@@ -23,7 +23,8 @@ modules.`,
       'the official releases cannot be downloaded ({url}: {reason}), and there is no Go to compile the binaries',
     remedy: installGoHint,
     explain: `quorate downloads the cluster binaries, or compiles them from Go modules. Both use the
-proxy in HTTPS_PROXY. sudo removes this variable, so run sudo -E quorate up. QUORATE_RELEASES_URL is
+proxy in HTTPS_PROXY. sudo removes this variable, so run
+sudo --preserve-env=HTTPS_PROXY,https_proxy,NO_PROXY,no_proxy quorate up. QUORATE_RELEASES_URL is
 the address of a mirror of the releases, GOPROXY that of a mirror of the modules. For a computer
 without a network, run quorate bundle export FILE on another one, and quorate bundle import FILE
 here.`,
