@@ -20,8 +20,11 @@ if [ ! -e $before/complete ] && [ ! -e /etc/quorate/cluster ]; then
     }
   done
 
-  # shellcheck disable=SC2086 # a list
-  sysctl -e $settings > $before/sysctl.conf 2> /dev/null || true
+  # A minimal host has no sysctl yet.
+  for setting in $settings; do
+    value=$(cat "/proc/sys/$(echo "$setting" | tr . /)" 2> /dev/null) || continue
+    echo "$setting = $value"
+  done > $before/sysctl.conf
 
   # Files that `quorate leave` would delete: those in directories that it empties, and those that
   # kubelet and other components write.

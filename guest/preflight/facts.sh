@@ -4,6 +4,7 @@
 # measures the disk and waits for name servers. Requires the functions of guest/packages.
 #   modules    required kernel modules, each with a path that exists if the module is loaded or
 #              built in: NAME:PATH, separated by spaces
+#   prerequisites  commands that the host must have, separated by spaces
 #   programs   binaries whose packages would be installed, separated by spaces
 #   units      systemd units to check, separated by spaces
 #   configs    configuration files that may belong to the user, separated by spaces
@@ -13,7 +14,7 @@
 #   latency, network   Perl scripts for these measurements
 #   firewall   shell script that lists the firewall chains that may drop packets
 : "${virtual_ip?}" "${modules?}" "${programs?}" "${units?}" "${configs?}" "${disk?}" "${address?}" \
-  "${latency?}" "${network?}" "${firewall?}"
+  "${latency?}" "${network?}" "${firewall?}" "${prerequisites?}"
 
 exec 2>/dev/null
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
@@ -43,12 +44,13 @@ fi
 echo "systemd $(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')"
 
 # quorate needs these before it can install anything.
-for program in awk find flock ip ss; do
-  command -v $program > /dev/null || echo "lacks $program"
+for program in $prerequisites; do
+  command -v "$program" > /dev/null || echo "lacks $program"
 done
 
-perl -MErrno -MFcntl -MIO::Select -MIO::Socket::INET -MIO::Socket::UNIX -MIPC::Open3 -MList::Util \
-  -MPOSIX -e 1 || echo lacks perl
+! command -v perl > /dev/null ||
+  perl -MErrno -MFcntl -MIO::Select -MIO::Socket::INET -MIO::Socket::UNIX -MIPC::Open3 \
+    -MList::Util -MPOSIX -e 1 || echo lacks perl
 
 [ -r /run/systemd/container ] && echo "container $(cat /run/systemd/container)"
 echo "boot $(cat /proc/sys/kernel/random/boot_id)"

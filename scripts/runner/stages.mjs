@@ -47,6 +47,7 @@ const tools = [
     'dnf',
     'createrepo-c',
     'rpm',
+    'shfmt',
   ],
 ]
 

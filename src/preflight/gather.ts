@@ -7,6 +7,7 @@ import { proxyModules } from '../features/proxy-mode/model.js'
 import type { Fleet } from '../machine/fleet.js'
 import { renderFreeSpaceScript } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
+import { listCommands, prerequisiteGroups } from '../machine/host-commands.js'
 import type { Machine } from '../machine/machine.js'
 import { packageScript } from '../machine/package-script.js'
 import { shellQuote } from '../machine/process.js'
@@ -61,6 +62,7 @@ export const gatherPreflightFacts = async (
 ): Promise<HostFacts> => {
   const script = packageScript('preflight/facts.sh', {
     modules: listRequiredModules(cluster, spec).join(' '),
+    prerequisites: listCommands(prerequisiteGroups).join(' '),
     programs: programs.join(' '),
     units: allBalancerUnits.join(' '),
     configs: balancerConfigPaths.join(' '),

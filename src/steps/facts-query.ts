@@ -9,7 +9,11 @@ import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdWalPath, memberStamp } from './etcd.js'
 import { obsoleteFiles } from './obsolete-files.js'
-import { agePath, balancerBinaryPaths, installingMarkerPath } from './packaged-binaries.js'
+import {
+  backupBinaryPaths,
+  balancerBinaryPaths,
+  installingMarkerPath,
+} from './packaged-binaries.js'
 import { pendingUnitsPath } from './pending-units.js'
 import { pullDirectories } from './pull-settings.js'
 import { binarySmokeTestPath, configSmokeTestPaths } from './smoke-test/record.js'
@@ -42,7 +46,7 @@ export const buildStepFactsQuery = (files: readonly string[]): MachineFactsQuery
     registriesScriptPath,
     etcdWalPath,
     ...balancerBinaryPaths,
-    agePath,
+    ...backupBinaryPaths,
     installingMarkerPath,
     ...obsoleteFiles,
     ...listInstalledBinaryPaths(),

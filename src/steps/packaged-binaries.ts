@@ -1,11 +1,15 @@
+import { archiveGroups, listCommands } from '../machine/host-commands.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { getProxyKind } from '../model/proxy.js'
 import { getProxyBinding } from '../render/endpoint.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
 
-/** The `age` binary, which encrypts scheduled backups. */
-export const agePath = '/usr/bin/age'
+/** The binaries that encrypt and pack scheduled backups, with and without a merged /usr. */
+export const backupBinaryPaths = [
+  '/usr/bin/age',
+  ...listCommands(archiveGroups).map((command) => `/bin/${command}`),
+]
 
 /** Exists while guest/install/packages.sh installs, and after an interruption. */
 export const installingMarkerPath = '/var/lib/quorate/new-services'
@@ -46,7 +50,7 @@ export const listMissingPackagedBinaries = (
   if (manager) requiredPaths.push(...manager.packages.binaries)
 
   const takesBackups = cluster.backup !== undefined && machine.roles.includes('control-plane')
-  if (takesBackups) requiredPaths.push(agePath)
+  if (takesBackups) requiredPaths.push(...backupBinaryPaths)
 
   return requiredPaths.filter((path) => files[path] === undefined)
 }

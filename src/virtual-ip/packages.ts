@@ -5,6 +5,8 @@
 export interface Packages {
   /** Paths that exist when the packages are installed. */
   binaries: readonly string[]
+  /** Further commands of these packages that scripts call. */
+  tools?: readonly string[]
   /** `A|B` = the first that the distribution has. The last one is that of Debian. */
   names: readonly string[]
   /** Source packages whose installed parts are updated together with them. */

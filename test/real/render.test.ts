@@ -613,6 +613,7 @@ describe('the facts of a host', () => {
       'network',
       'firewall',
       'virtual_ip',
+      'prerequisites',
     ]
 
     const facts = packageScript(

@@ -25,7 +25,8 @@ warning.`,
     message: 'the host is missing {programs}',
     remedy: 'run on {machine}: {command}',
     explain: `quorate needs these tools to inspect a host and to record a change, which it does
-before it installs anything. It installs all other tools itself.`,
+before it installs anything. It installs all other tools itself. If that fails for tar, gzip or cmp,
+this is only a warning: the cluster runs, but scheduled backups or the detection of edits fail.`,
     exit: 1,
   },
   'Q4232 virtual-ip-in-several-subnets': {

@@ -2,6 +2,7 @@
 
 import { supportedArchitectures } from '../../base/architecture.js'
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
+import { formatInstallCommand } from '../../machine/host-commands.js'
 import { nodes } from '../../model/cluster.js'
 import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
@@ -47,34 +48,11 @@ export const operatingSystem: Rule = (subject) => {
     : [warning(subject, 'operating-system-not-tried', { os })]
 }
 
-/**
- * The packages that provide each tool. A minimal installation of the RHEL family has no Perl, and
- * each module is a package.
- */
-const packagesByTool: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, string>>>> = {
-  apt: {
-    awk: 'mawk',
-    find: 'findutils',
-    flock: 'util-linux',
-    ip: 'iproute2',
-    ss: 'iproute2',
-    perl: 'perl-base',
-  },
-  dnf: {
-    ...{ awk: 'gawk', find: 'findutils', flock: 'util-linux', ip: 'iproute', ss: 'iproute' },
-    perl: 'perl-interpreter perl-Errno perl-Fcntl perl-IO perl-IPC-Open3 perl-POSIX perl-Scalar-List-Utils perl-Socket',
-  },
-}
-
 export const prerequisiteTools: Rule = (subject) => {
   const { lacks, packageManager } = subject.facts
   if (lacks.length === 0 || packageManager === 'none') return []
 
-  const packages = [
-    ...new Set(lacks.map((name) => packagesByTool[packageManager][name] ?? name)),
-  ].join(' ')
-  const command = `${packageManager === 'apt' ? 'apt-get' : 'dnf'} install -y ${packages}`
-
+  const command = formatInstallCommand(packageManager, lacks)
   return [error(subject, 'host-lacks-programs', { programs: lacks.join(', '), command })]
 }
 

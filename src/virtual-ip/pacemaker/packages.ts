@@ -7,6 +7,16 @@ export const packages: Packages = {
     '/usr/sbin/cibadmin',
     '/usr/lib/ocf/resource.d/heartbeat/IPaddr2',
   ],
+  tools: [
+    'attrd_updater',
+    'corosync-cfgtool',
+    'corosync-cmapctl',
+    'corosync-quorumtool',
+    'crm_attribute',
+    'crm_diff',
+    'crm_mon',
+    'crm_node',
+  ],
   // Ubuntu splits the resource agents into several packages.
   names: [
     'corosync',

@@ -33,6 +33,7 @@ export const storageFaults: readonly FaultSpec[] = [
   {
     ...storageDefaults,
     id: 'etcd-disk-full',
+    tools: ['mkfs.ext4'],
     title: 'Disk of the etcd leader full',
     description: 'Its file system is full. A member that cannot write must not block the others.',
     victim: 'etcd leader',
@@ -45,6 +46,7 @@ export const storageFaults: readonly FaultSpec[] = [
   {
     ...storageDefaults,
     id: 'etcd-disk-hang',
+    tools: ['mkfs.ext4'],
     title: 'Disk of the etcd leader hangs',
     description:
       'Writes never finish, but the network still works, so the member seems to be alive.',

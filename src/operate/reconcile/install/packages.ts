@@ -4,6 +4,15 @@ import { ensureLabPackages } from '../../../bundle/lab-packages.js'
 import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { guestScript } from '../../../machine/guest-script.js'
+import {
+  ageGroup,
+  archiveGroups,
+  baseGroups,
+  type CommandGroup,
+  formatPackageLines,
+  listCommands,
+  nginxGroup,
+} from '../../../machine/host-commands.js'
 import type { Machine } from '../../../machine/machine.js'
 import { packageScript } from '../../../machine/package-script.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
@@ -17,49 +26,27 @@ import {
 import { allBalancerUnits } from '../../../steps/units.js'
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import type { Packages } from '../../../virtual-ip/packages.js'
+import { installAuxiliaryPackages } from './auxiliary-packages.js'
 
-/**
- * Debian packages for control planes, load balancers and workers. Each line has a binary, its
- * systemd unit (or `-`), and the packages that provide it. guest/packages has the names for other
- * distributions.
- */
-const basePackages: readonly string[] = [
-  'haproxy haproxy.service haproxy',
-  'nft nftables.service nftables',
-  'iptables - iptables',
-  'conntrack - conntrack',
-  'socat - socat',
-  'ethtool - ethtool',
-  'curl - curl',
-  'modprobe - kmod',
-  'pgrep - procps',
-  'ip - iproute2',
-  'openssl - openssl',
-]
+const toCommandGroup = ({ packages, units }: VirtualIpManager): CommandGroup => ({
+  commands: [...packages.binaries, ...(packages.tools ?? [])],
+  packages: packages.names,
+  units: [...units, ...packages.unusedUnits],
+})
 
-/** Encrypts scheduled backups. */
-const agePackage = 'age - age'
-const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
-
-const formatPackageLine = (vipManager: VirtualIpManager): string => {
-  const { binaries, unusedUnits, names } = vipManager.packages
-  const units = [...vipManager.units, ...unusedUnits]
-  return [binaries.join(','), units.join(','), ...names].join(' ')
-}
-
-const listPackageLines = (cluster: Cluster, machine: MachineSpec): string[] => {
+const listRequiredGroups = (cluster: Cluster, machine: MachineSpec): CommandGroup[] => {
   const vipManager = findMachineVipManager(cluster, machine)
   return [
-    ...basePackages,
-    ...(getProxyKind(cluster) === 'nginx' ? [nginxPackages] : []),
-    ...(vipManager ? [formatPackageLine(vipManager)] : []),
-    ...(cluster.backup ? [agePackage] : []),
+    ...baseGroups,
+    ...(getProxyKind(cluster) === 'nginx' ? [nginxGroup] : []),
+    ...(vipManager ? [toCommandGroup(vipManager)] : []),
+    ...(cluster.backup ? [ageGroup] : []),
   ]
 }
 
-/** Lists the binaries that are installed from packages if a machine does not have them. */
+/** Lists the binaries that a machine uses, and gets from packages if it does not have them. */
 export const listPackagedBinaries = (cluster: Cluster, machine: MachineSpec): string[] =>
-  listPackageLines(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
+  listCommands([...listRequiredGroups(cluster, machine), ...(cluster.backup ? archiveGroups : [])])
 
 /**
  * Kernel settings that render/sysctl.ts and the kubelet can change. Their original values are
@@ -129,9 +116,10 @@ export const installPackages = async (
     units: [...allBalancerUnits, 'containerd.service'].join(' '),
   })
   const installScript = packageScript('install/packages.sh', {
-    wanted: listPackageLines(cluster, spec).join('\n'),
+    wanted: formatPackageLines(listRequiredGroups(cluster, spec)),
     archive,
   })
 
   await machine.sh(recordScript + installScript, { timeoutMs: 600_000 })
+  await installAuxiliaryPackages(machine, emit, signal)
 }
