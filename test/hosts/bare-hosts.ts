@@ -26,7 +26,7 @@ export const openBareHosts = (name, machines) => {
     identityFile: lab.paths.identity,
     knownHostsFile: lab.paths.knownHosts,
   }
-  let image = {}
+  const images = {}
 
   afterAll(async () => {
     await lab.fleet.close()
@@ -37,20 +37,17 @@ export const openBareHosts = (name, machines) => {
   const ok = (...args) => operator.ok(args, { prefix })
   const sh = async (host, script) => (await lab.fleet.machine(host).sh(script)).stdout
 
-  /** `changes` replaces parts of the lab's image, such as `rootfs`. */
-  const boot = async (changes = {}) => {
+  /** `roots` has the root file systems that differ from the lab's, by the name of the machine. */
+  const boot = async (roots = {}) => {
     const empty = join(operator.cwd, 'empty')
     mkdirSync(empty, { recursive: true })
-    image = {
-      ...(await labImage()),
-      layer: empty,
-      containerd: empty,
-      digest: 'nothing',
-      ...changes,
+    const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
+    for (const machine of machines) {
+      images[machine.name] = { ...bare, rootfs: roots[machine.name] ?? bare.rootfs }
     }
 
     await lab.prepare(undefined, { pulls: false })
-    await Promise.all(machines.map((machine) => lab.boot(machine.name, image)))
+    await Promise.all(machines.map((machine) => lab.boot(machine.name, images[machine.name])))
   }
 
   /** A container that reboots just exits. This starts it again while `work` runs. */
@@ -60,7 +57,7 @@ export const openBareHosts = (name, machines) => {
       for (const machine of machines) {
         if (await lab.isRunning(machine.name)) continue
 
-        await lab.boot(machine.name, image)
+        await lab.boot(machine.name, images[machine.name])
         await onBoot(machine)
       }
     }
