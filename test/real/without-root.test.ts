@@ -101,7 +101,12 @@ it.skipIf(!mayUnshare())('a private keyring works with a cache that all can read
   mkdirSync(cacheDir)
   for (const path of [dir, cacheDir]) chmodSync(path, 0o755)
 
-  // The unknown package ends the build as soon as apt has verified the lists.
+  // As on Ubuntu, the directory of apt's own keys has none of Debian's.
+  const wrapper = `#!/bin/sh\nexec /usr/bin/mmdebstrap --keyring=${cacheDir} "$@"\n`
+  writeFileSync(join(dirname(keyring), 'mmdebstrap'), wrapper, { mode: 0o755 })
+  vi.stubEnv('PATH', `${dirname(keyring)}:${process.env.PATH}`)
+
+  // The unknown package ends the build early, but after apt has verified the lists.
   const debian = { suite: 'bookworm', packages: ['quorate-absent'], disable: [], mask: [] }
   await expect(ensureRootfs(openCache(cacheDir), debian, () => {}, {})).rejects.toThrow(
     'Unable to locate package quorate-absent',
