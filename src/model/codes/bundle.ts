@@ -4,6 +4,9 @@ import type { CodeEntries } from '../problem.js'
 const installGoHint =
   'curl -fsSL https://go.dev/dl/go1.26.8.linux-$(dpkg --print-architecture).tar.gz | sudo tar -xzC /usr/local'
 
+const importBundleHint =
+  'If the server is blocked or refuses this computer, run quorate bundle export FILE on another network, and quorate bundle import FILE here'
+
 /** Q20: building, downloading and importing the bundle of binaries and images. */
 export const bundleCodes = {
   'Q2001 go-missing': {
@@ -21,13 +24,16 @@ modules.`,
     title: 'No source for the binaries',
     message:
       'the official releases cannot be downloaded ({url}: {reason}), and there is no Go to compile the binaries',
-    remedy: installGoHint,
+    remedy: `check that you can reach the URL, then run the same command again. ${importBundleHint}`,
     explain: `quorate downloads the cluster binaries, or compiles them from Go modules. Both use the
 proxy in HTTPS_PROXY. sudo removes this variable, so run
 sudo --preserve-env=HTTPS_PROXY,https_proxy,NO_PROXY,no_proxy quorate up. QUORATE_RELEASES_URL is
-the address of a mirror of the releases, GOPROXY that of a mirror of the modules. For a computer
-without a network, run quorate bundle export FILE on another one, and quorate bundle import FILE
-here.`,
+the address of a mirror of the releases, GOPROXY that of a mirror of the modules.
+
+registry.k8s.io returns status 403 to some addresses of hosting providers. If the Go modules are
+reachable, you can also install Go:
+
+  ${installGoHint}`,
     exit: 5,
   },
   'Q2002 build-failed': {
@@ -75,8 +81,7 @@ bundle verify". A mismatch means a damaged disk, an incomplete copy or a modifie
   'Q2007 download-failed': {
     title: 'Download failed',
     message: '{url}: {reason}',
-    remedy:
-      'check that you can reach the URL, then run the same command again; it continues partial downloads',
+    remedy: `check that you can reach the URL, then run the same command again; it continues partial downloads. ${importBundleHint}`,
     explain: `The download failed, or the server did not respond in time. quorate resumes partial
 downloads and verifies the checksum of each file.`,
     exit: 5,
