@@ -2,8 +2,8 @@
 # Tests the network between hosts before the installation. One host listens on the ports of the
 # cluster, and another one connects to them.
 # Runs over SSH.
-#   listen PORT...            listens for 60 s or until it is stopped. Prints "listening" on
-#                             standard error. Skips ports that are in use
+#   listen PORT...            prints "listening" on standard error, and listens for 60 s or while
+#                             somebody reads that. Skips ports that are in use
 #   dial ADDRESS:PORT...      prints ADDRESS:PORT and a reason for each failed connection: blocked,
 #                             refused, unreachable, or stalled if only small packets arrive. The
 #                             port `vrrp` tests that IP protocol, and PORT/udp tests UDP
@@ -57,7 +57,10 @@ sub listen_at {
   print STDERR "listening\n";
   my $deadline = now() + 60;
   while (now() < $deadline) {
-    for my $socket ($select->can_read(1)) {
+    # Frees the ports when quorate is gone.
+    print STDERR "\n" or return;
+
+    for my $socket ($select->can_read(0.2)) {
       if ($raw && $socket == $raw) {
         my ($message, $sender) = receive_vrrp($raw);
         send($raw, $response, 0, pack_sockaddr_in(0, $sender)) if $message eq $hello;

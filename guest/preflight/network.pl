@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # Prints `name-server ADDRESS yes|no` for each name server of this host: whether it responds within
 # 1.5 s. If an address is given, also sends a packet to it, so that the kernel resolves its MAC
-# address.
+# address. That packet takes no router, which could be a public one.
 use strict;
 use warnings;
 use IO::Select;
@@ -13,7 +13,7 @@ sub now { (POSIX::times())[0] / POSIX::sysconf(POSIX::_SC_CLK_TCK()) }
 
 my ($address) = @ARGV;
 socket(my $socket, PF_INET, SOCK_DGRAM, 0) or exit 1;
-send($socket, '', 0, pack_sockaddr_in(9, inet_aton($address))) if $address;
+send($socket, '', MSG_DONTROUTE, pack_sockaddr_in(9, inet_aton($address))) if $address;
 
 my %waiting;
 if (open my $config, '<', '/etc/resolv.conf') {

@@ -67,6 +67,9 @@ export const renderProblem = (
     if (part) lines.push(`${index === 0 ? `  ${palette.dim('next:')}` : '       '} ${part}`)
   }
 
+  // Lines for the cluster file keep their own indentation, so that they can be pasted.
+  if (problem.data.yaml) lines.push('', ...String(problem.data.yaml).split('\n'))
+
   return lines
 }
 

@@ -3,6 +3,7 @@
 
 import { fallBackTo } from '../base/trace.js'
 import { getIpv6Address } from '../features/dual-stack/model.js'
+import { hasVxlanDevice } from '../features/pod-network/render.js'
 import { proxyModules } from '../features/proxy-mode/model.js'
 import type { Fleet } from '../machine/fleet.js'
 import { renderFreeSpaceScript } from '../machine/free-space.js'
@@ -38,6 +39,7 @@ const listRequiredModules = (cluster: Cluster, machine: MachineSpec): string[] =
   'overlay:/sys/module/overlay',
   'nf_conntrack:/proc/sys/net/netfilter/nf_conntrack_max',
   ...(cluster.network.plugin.kind === 'routed' ? [] : ['br_netfilter:/proc/sys/net/bridge']),
+  ...(hasVxlanDevice(cluster, machine) ? ['vxlan:/sys/module/vxlan'] : []),
   ...Object.entries(nodes(cluster).includes(machine) ? proxyModules(cluster) : {}).map((pair) =>
     pair.join(':'),
   ),

@@ -2,6 +2,8 @@
 
 import { gossipPort, metricsPort } from '../features/addons/render/metallb.js'
 import { listScrapeJobs, metricsPorts } from '../features/metrics/model.js'
+import { vxlanPort } from '../features/pod-network/model.js'
+import { hasVxlanDevice } from '../features/pod-network/render.js'
 import {
   balancers,
   type Cluster,
@@ -33,7 +35,7 @@ export interface NeededPort {
 }
 
 const loopback = '127.0.0.1'
-const kubeletPort = 10_250
+export const kubeletPort = 10_250
 
 /** Returns all ports that must be free on a machine. */
 export const listRequiredPorts = (cluster: Cluster, machine: MachineSpec): NeededPort[] => {
@@ -50,6 +52,7 @@ export const listRequiredPorts = (cluster: Cluster, machine: MachineSpec): Neede
           { port: 10_256, program: 'kube-proxy' },
         ]
       : []),
+    ...(hasVxlanDevice(cluster, machine) ? [{ port: vxlanPort, program: 'VXLAN', udp: true }] : []),
     ...(cluster.loadBalancer && isAmong(workers(cluster))
       ? [gossipPort, metricsPort].map((port) => ({ port, program: 'MetalLB' }))
       : []),

@@ -26,7 +26,7 @@ export const preflight = defineCommand({
     { run: 'quorate preflight prod.yaml -o json', comment: 'all facts of each host' },
   ],
   changes:
-    'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',
+    'Nothing. For a few seconds, the hosts listen on the ports of the cluster and exchange test packets, and hosts with etcd write to a temporary file.',
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
     const file = requireClusterFile(input.args[0], context, 'preflight')

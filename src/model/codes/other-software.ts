@@ -37,9 +37,9 @@ https://ftp-master.debian.org/keys.html lists all keys.`,
       'nft {version} has sets or maps that are declared with "type": {sets}. Services will not work on this node if nft wrote them',
     remedy:
       'declare them with "typeof", for example "typeof ip saddr" instead of "type ipv4_addr", and load the rules again',
-    explain: `The kube-proxy image contains nft 1.0.6. It crashes if any table has a set that nft
-1.1.3 or later wrote with "type" (kubernetes/kubernetes#136786). A newer nft in the image would
-crash that of Debian 12 in the same way.`,
+    explain: `The kube-proxy image that quorate compiles contains nft 1.0.6. It crashes if any table
+has a set that nft 1.1.3 or later wrote with "type" (kubernetes/kubernetes#136786). The official
+images from Kubernetes 1.36.3 on are not affected.`,
     exit: 2,
   },
   'Q4409 kubelet-flag-unknown': {

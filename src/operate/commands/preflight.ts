@@ -36,7 +36,10 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
     const foreignHosts = new Set(ownershipProblems.flatMap((problem) => problem.machine ?? []))
 
     const inspection = await runAsStage(options.emit, 'preflight', 'Hosts', () =>
-      inspectHosts(target, new Set([...members, ...foreignHosts]), options),
+      inspectHosts(target, new Set([...members, ...foreignHosts]), {
+        ...options,
+        hasForeignHosts: ownershipProblems.length > 0,
+      }),
     )
 
     const unreachableHosts = inspection.hosts

@@ -15,6 +15,8 @@ export interface Hosts {
   cluster: Cluster
   facts: ReadonlyMap<string, HostFacts>
   failures: readonly FailedConnection[]
+  /** Set if test packets have found a limit. */
+  largestPacket?: number | undefined
 }
 
 /** A rule that compares several hosts. */
@@ -73,9 +75,11 @@ const findInterface = ({ addresses }: HostFacts, { address }: MachineSpec): stri
 
 /**
  * Warns of differing MTUs. Within a network segment, packets that are larger than the receiver's
- * MTU are lost without an error.
+ * MTU are lost without an error. With spec.network.mtu, the user has already allowed for that.
  */
 export const packetSizes: CrossHostRule = ({ cluster, facts }) => {
+  if (cluster.network.mtu !== undefined) return []
+
   const sizes = cluster.machines.flatMap((machine) => {
     const hostFacts = facts.get(machine.name)
     const name = hostFacts && findInterface(hostFacts, machine)
@@ -97,12 +101,24 @@ export const packetSizes: CrossHostRule = ({ cluster, facts }) => {
 
 const joinUnique = (values: readonly (string | number)[]): string => [...new Set(values)].join(', ')
 
+const reportStalls = (machine: string, from: string, largestPacket?: number): Problem => {
+  const stalls = problem('large-packets-lost', { from }, { machine })
+  if (largestPacket === undefined) return stalls
+
+  const hint = `set the MTU of the network interface to ${largestPacket} on all hosts. spec.network.mtu applies only to pods`
+  return { ...stalls, diagnosis: { causes: [], hint } }
+}
+
+/** Whether packets may be lost in the host's own firewall. */
+export const hasOwnFirewall = (cluster: Cluster, host: HostFacts | undefined): boolean =>
+  host !== undefined && (host.filters.length > 0 || findBlockedSubnets(cluster, host).length > 0)
+
 /**
  * Returns one problem for each host that others cannot reach. Ignores packets that a firewall on
  * the host itself drops, because quorate adds rules to it during the installation
  * (guest/services/firewall.sh), or reports it separately (firewalld).
  */
-export const reachability: CrossHostRule = ({ cluster, facts, failures }) => {
+export const reachability: CrossHostRule = ({ cluster, facts, failures, largestPacket }) => {
   const targets = new Map<string, FailedConnection[]>()
   for (const failure of failures) {
     targets.set(failure.to, [...(targets.get(failure.to) ?? []), failure])
@@ -113,15 +129,11 @@ export const reachability: CrossHostRule = ({ cluster, facts, failures }) => {
     const stalled = hostFailures.filter(({ reason }) => reason === 'stalled')
     if (stalled.length > 0) {
       const from = joinUnique(stalled.map((failure) => failure.from))
-      problems.push(problem('large-packets-lost', { from }, { machine }))
+      problems.push(reportStalls(machine, from, largestPacket))
     }
 
     const blocked = hostFailures.filter(({ reason }) => reason !== 'stalled')
-    const host = facts.get(machine)
-    const hasFirewall =
-      host !== undefined &&
-      (host.filters.length > 0 || findBlockedSubnets(cluster, host).length > 0)
-    if (blocked.length > 0 && !hasFirewall) {
+    if (blocked.length > 0 && !hasOwnFirewall(cluster, facts.get(machine))) {
       const from = joinUnique(blocked.map((failure) => failure.from))
       const ports = joinUnique(blocked.map((failure) => failure.port))
       problems.push(problem('host-port-blocked', { from, ports }, { machine }))

@@ -1,6 +1,7 @@
 // Preflight rules for a new host's network: ports, addresses, DNS, firewall and the virtual IP.
 
 import { getIpv6Address, ipv6MachineSubnets, podSubnets } from '../../features/dual-stack/model.js'
+import { hasVxlanDevice } from '../../features/pod-network/render.js'
 import {
   balancers,
   type Cluster,
@@ -46,10 +47,14 @@ export const ports: Rule = (subject) => {
   )
 }
 
-/** A balancer's IPv4 address, and any machine's IPv6 address, must be on one of its interfaces. */
+/**
+ * The IPv4 address of a balancer or of a node with VXLAN, and any machine's IPv6 address, must be
+ * on one of its interfaces.
+ */
 export const address: Rule = (subject) => {
   const { cluster, machine, facts } = subject
-  const isNeeded = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
+  const isBalancer = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
+  const isNeeded = isBalancer || hasVxlanDevice(cluster, machine)
   const ipv6Address = getIpv6Address(machine)
   const missingAddresses = [
     ...(isNeeded && !hasInterfaceAddress(facts.addresses, machine.address)

@@ -12,16 +12,22 @@ import {
   type MachineSpec,
 } from '../../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../../model/problem.js'
+import { problemCodes } from '../../../model/problem-codes.js'
 import type { HostFacts } from '../../../preflight/facts.js'
-import { gatherPreflightFacts, testHostConnections } from '../../../preflight/gather.js'
+import { gatherPreflightFacts } from '../../../preflight/gather.js'
+import { hasRepairedNft } from '../../../preflight/kube-proxy-image.js'
+import { inspectNetwork } from '../../../preflight/network/inspect.js'
+import { planScope, type Situation } from '../../../preflight/network/scope.js'
 import { inspectQueues } from '../../../preflight/queue.js'
+import type { Hosts } from '../../../preflight/rules/cross-host.js'
 import { crossHostRules, rules } from '../../../preflight/rules.js'
 import { etcdDataDir } from '../../../render/etcd.js'
 import type { Target } from '../../access/cluster-target.js'
 import { getOwnedHosts, readClusterCADigests } from '../../access/ownership.js'
 import type { ChangeContext } from '../../change/context.js'
 import { runAsStage } from '../../change/stages.js'
-import type { PlanOptions } from '../../options.js'
+import type { ApplyOptions, PlanOptions } from '../../options.js'
+import { readPossibleSpecs } from '../../state/applied.js'
 import { listPackagedBinaries } from '../install/packages.js'
 
 /** The preflight result for one host. A `member` is in the cluster already, and not inspected. */
@@ -30,6 +36,12 @@ export interface HostResult {
   address: string
   status: 'ready' | 'not-ready' | 'unreachable' | 'member'
   facts?: HostFacts
+}
+
+interface InspectOptions extends Pick<PlanOptions, 'allowUntestedOs' | 'signal'> {
+  source?: ApplyOptions['source']
+  hasForeignHosts?: boolean
+  isRestore?: boolean
 }
 
 const toHostProblem = (error: unknown, machine: string, address: string): Problem => {
@@ -71,7 +83,7 @@ const acceptOwnEtcdData = async (
 const evaluateRules = (
   cluster: Cluster,
   facts: ReadonlyMap<string, HostFacts>,
-  connectionFailures: Awaited<ReturnType<typeof testHostConnections>>,
+  { failures, largestPacket }: Pick<Hosts, 'failures' | 'largestPacket'>,
   allowUntestedOs: boolean,
 ): Problem[] => {
   const problems: Problem[] = []
@@ -89,10 +101,22 @@ const evaluateRules = (
 
   problems.push(
     ...crossHostRules.flatMap((rule) =>
-      rule({ cluster, facts: orderedFacts, failures: connectionFailures }),
+      rule({ cluster, facts: orderedFacts, failures, largestPacket }),
     ),
   )
   return problems
+}
+
+/** Finds out where kube-proxy comes from only if that matters, because it can take seconds. */
+const omitHarmlessSets = async (
+  cluster: Cluster,
+  problems: Problem[],
+  { source = 'auto', signal }: InspectOptions,
+): Promise<Problem[]> => {
+  const others = problems.filter(({ code }) => code !== problemCodes['nft-sets-crash-kube-proxy'])
+  if (others.length === problems.length) return problems
+
+  return (await hasRepairedNft(cluster, source, signal)) ? others : problems
 }
 
 /**
@@ -102,9 +126,10 @@ const evaluateRules = (
 export const inspectHosts = async (
   { cluster, fleet, state }: Omit<Target, 'provider'>,
   ownedHosts: ReadonlySet<string>,
-  { allowUntestedOs = false, signal }: Pick<PlanOptions, 'allowUntestedOs' | 'signal'>,
+  inspectOptions: InspectOptions,
   skipped: readonly string[] = [],
-): Promise<{ hosts: HostResult[]; problems: Problem[] }> => {
+): Promise<{ hosts: HostResult[]; problems: Problem[]; refusedHosts: Set<string> }> => {
+  const { allowUntestedOs = false, hasForeignHosts, isRestore, signal } = inspectOptions
   const takeover = await readTakeover(state)
   const adoptedMachines = (takeover?.machines ?? []).filter((adopted) =>
     cluster.machines.some((machine) => isSameMachine(adopted, machine)),
@@ -141,20 +166,37 @@ export const inspectHosts = async (
   }
 
   await acceptOwnEtcdData({ cluster, fleet }, facts, members)
-  const connectionFailures = await testHostConnections(cluster, fleet, facts, members)
+
+  // A cluster that is restored or taken over has run with the network of its file.
+  const recorded = await readPossibleSpecs(state)
+  const hasRunBefore = isRestore || (takeover !== undefined && recorded.length === 0)
+  const situation: Situation = {
+    cluster,
+    running: hasRunBefore ? [...recorded, cluster] : recorded,
+    newHosts: new Set(facts.keys()),
+    members,
+    hasForeignHosts: hasForeignHosts || [...facts.values()].some(({ owner }) => owner),
+  }
+
+  const network = await inspectNetwork(situation, fleet, facts, signal)
+  const hostProblems = evaluateRules(cluster, facts, network, allowUntestedOs)
   const problems = [
     ...unreachable.values(),
-    ...evaluateRules(cluster, facts, connectionFailures, allowUntestedOs),
+    ...(await omitHarmlessSets(cluster, hostProblems, inspectOptions)),
+    ...network.problems,
   ]
+
+  const errors = problems.filter(({ severity }) => severity === 'error')
+  const refusedHosts = new Set([
+    ...errors.flatMap(({ machine }) => machine ?? []),
+    ...network.refusedHosts,
+  ])
 
   const getStatus = (name: string): HostResult['status'] => {
     if (members.has(name)) return 'member'
     if (unreachable.has(name)) return 'unreachable'
 
-    const hasError = problems.some(
-      ({ machine, severity }) => machine === name && severity === 'error',
-    )
-    return hasError ? 'not-ready' : 'ready'
+    return refusedHosts.has(name) ? 'not-ready' : 'ready'
   }
 
   const hosts = cluster.machines.map(({ name, address }) => {
@@ -167,28 +209,36 @@ export const inspectHosts = async (
     }
   })
 
-  return { hosts, problems }
+  return { hosts, problems, refusedHosts }
 }
 
 /**
- * Inspects new hosts. Emits warnings, and returns the errors. A running cluster can be changed
- * while one of its hosts is down, so that host is skipped: if it responds later as a new host,
- * nothing may be installed on it (steps/machines.ts).
+ * Inspects new hosts, and the network of all hosts if the file asks more of it than before.
+ * Emits warnings, and returns the errors. A running cluster can be changed while one of its hosts
+ * is down, so that host is skipped: if it responds later as a new host, nothing may be installed on
+ * it (steps/machines.ts).
  */
 export const validateNewHosts = async ({
   target,
   options,
   baseline,
 }: ChangeContext<PlanOptions>): Promise<Problem[]> => {
-  const { machines } = target.cluster
+  const { cluster } = target
+  const { machines } = cluster
   const members = getOwnedHosts(baseline)
   const unreachableHosts = members.size > 0 ? [...baseline.connectionErrors.keys()] : []
 
   if (target.provider.provisioner) return []
-  if (machines.every(({ name }) => members.has(name) || unreachableHosts.includes(name))) return []
 
-  const { problems } = await runAsStage(options.emit, 'preflight', 'Hosts', () =>
-    inspectHosts(target, members, options, unreachableHosts),
+  const areAllKnown = machines.every(
+    ({ name }) => members.has(name) || unreachableHosts.includes(name),
+  )
+  const situation: Situation = { cluster, running: baseline.files, newHosts: new Set(), members }
+  if (areAllKnown && !planScope(situation)) return []
+
+  const isRestore = baseline.intent.kind === 'restore'
+  const { problems, refusedHosts } = await runAsStage(options.emit, 'preflight', 'Hosts', () =>
+    inspectHosts(target, members, { ...options, isRestore }, unreachableHosts),
   )
   for (const warning of problems.filter(({ severity }) => severity === 'warning')) {
     options.emit({ type: 'warned', problem: warning })
@@ -197,10 +247,9 @@ export const validateNewHosts = async ({
   const errors = problems.filter(({ severity }) => severity === 'error')
   if (errors.length === 0) return []
 
-  const failedHosts = new Set(errors.map(({ machine }) => machine))
   return [
     ...errors,
-    problem('hosts-not-ready', { failed: failedHosts.size, total: machines.length }),
+    problem('hosts-not-ready', { failed: refusedHosts.size, total: machines.length }),
   ]
 }
 

@@ -18,6 +18,7 @@ import { readCertificate } from '../../../../src/pki/cas.js'
 import { openPki } from '../../../../src/pki/pki.js'
 import { caDigest } from '../../../../src/render/identity.js'
 import { largeDisk } from '../../../preflight/large-disk.js'
+import { createFakeNetwork } from '../../../preflight/network/fake-network.js'
 
 const buildTestCluster = (workers: number): Cluster => {
   const { cluster } = loadCluster(
@@ -48,19 +49,23 @@ const createHosts = (
   extraFacts: Record<string, string> = {},
   unreachableHost = '',
   etcdClusterIds: Record<string, number> = {},
-) =>
-  fakeFleet(cluster.machines, (script, { name, address }) => {
+) => {
+  const { respond } = createFakeNetwork()
+
+  return fakeFleet(cluster.machines, (script, machine, options) => {
+    const { name, address } = machine
     if (name === unreachableHost) throw new Error('no route to host')
     if (script.includes('/member/wal')) {
       return { stdout: encodeWalHeader(etcdClusterIds[name] ?? 0) }
     }
-    if (!script.includes('guest/preflight/facts.sh')) return {}
+    if (!script.includes('guest/preflight/facts.sh')) return respond(script, machine, options)
 
     const clock = `clock ${Date.now()}000000`
     const system = `processor ${architecture}\nkernel 6.1.0\nos debian 12 Debian\npackages apt\nsystemd 252\nboot ${name}\ncpus 4\nmemory 8000000\nswap 0\ndisk 50000000000\ncgroup cgroup2fs`
     const network = `ip [{"ifname":"eth0","mtu":1500,"addr_info":[{"family":"inet","local":"${address}","prefixlen":24}]}]\nname-server 10.0.0.1 yes`
     return { stdout: [clock, system, network, largeDisk, extraFacts[name] ?? '', clock].join('\n') }
   })
+}
 
 const listProblems = async (
   cluster: Cluster,
@@ -74,6 +79,8 @@ const listProblems = async (
 
   const target = { cluster, fleet, provider: createHostsProvider(fleet), state }
   const baseline = {
+    intent: { kind: 'apply' },
+    files: [],
     owners: new Map(members.map((name) => [name, { caDigest: 'own' }])),
     connectionErrors: new Map(unreachable.map((name) => [name, new Error('no route to host')])),
   }
@@ -189,4 +196,34 @@ it('accepts a reinstalled control plane with its etcd data, but no data of anoth
       members,
     ),
   ).toEqual(['cp-2 Q4220 error', 'Q4222 error'])
+})
+
+it.each([
+  ['modules', 'v1.37.3', ['Q4404']],
+  ['releases', 'v1.34.1', ['Q4404']],
+  ['releases', 'v1.37.3', []],
+] as const)(
+  'warns of nftables sets with %s of %s: %j',
+  async (source, kubernetesVersion, codes) => {
+    const cluster = { ...buildTestCluster(1), kubernetesVersion }
+    const fleet = createHosts(cluster, { 'w-1': 'nft 1.1.3\ntyped-set own/bad' })
+    const { problems } = await inspectHosts({ cluster, fleet, state }, new Set(), {
+      signal,
+      source,
+    })
+
+    expect(problems.map(({ code }) => code)).toEqual(codes)
+  },
+)
+
+it('requires the port and the module of VXLAN only on nodes that use it', async () => {
+  const plain = buildTestCluster(1)
+  const cluster: Cluster = { ...plain, network: { ...plain.network, encapsulation: 'vxlan' } }
+  const extraFacts = { 'w-1': 'listens-udp 0.0.0.0:4789', 'lb-1': 'listens-udp 0.0.0.0:4789' }
+  const fleet = createHosts(cluster, extraFacts)
+
+  expect(await listProblems(plain, createHosts(plain, extraFacts))).toEqual([])
+  expect(await listProblems(cluster, fleet)).toEqual(['w-1 Q4210 error', 'Q4222 error'])
+  expect(fleet.fakes.get('w-1')?.scripts[0]).toContain('/sys/module/vxlan')
+  expect(fleet.fakes.get('lb-1')?.scripts[0]).not.toContain('/sys/module/vxlan')
 })
