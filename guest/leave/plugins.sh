@@ -65,13 +65,20 @@ remove_flannel() {
   rm -rf /run/flannel /etc/cni/net.d/10-flannel.conflist /opt/cni/bin/flannel
 }
 
-# A flannel that still runs is a service of the user.
+# remove_pod_interfaces SUBNET: deletes the interfaces of the pods of the plugin `routed`.
+remove_pod_interfaces() {
+  ip -4 route show root "$1" | awk '$2 == "dev" && $3 ~ /^veth/ { print $3 }' |
+    xargs -rn 1 ip link delete 2>/dev/null
+}
+
+# remove_plugins CHAINS: also deletes the chains with this prefix, unless it is empty. A flannel
+# that still runs is a service of the user.
 remove_plugins() {
-  chains=KUBE-
+  chains=$1
   [ ! -e /opt/cni/bin/cilium-cni ] || { chains="$chains|(OLD_)?CILIUM_"; remove_cilium; }
   [ ! -e /opt/cni/bin/flannel ] || systemctl is-active --quiet flanneld.service || {
     chains="$chains|FLANNEL-"
     remove_flannel
   }
-  remove_chains "$chains"
+  [ -z "$chains" ] || remove_chains "${chains#|}"
 }

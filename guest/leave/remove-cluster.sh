@@ -184,9 +184,7 @@ if ! systemctl is-active --quiet kubelet.service; then
 
   # A network namespace can outlast its name, with its interface here.
   pod_subnet=$(sed -n 's/^POD_SUBNET=//p' /etc/quorate/network 2>/dev/null)
-  [ -z "$pod_subnet" ] ||
-    ip -4 route show root "$pod_subnet" | awk '$2 == "dev" && $3 ~ /^veth/ { print $3 }' |
-    xargs -rn 1 ip link delete 2>/dev/null
+  [ -z "$pod_subnet" ] || remove_pod_interfaces "$pod_subnet"
   # This bridge belongs to flannel, or to pods that an earlier quorate version started.
   ip link delete cni0 2>/dev/null
 
@@ -199,7 +197,7 @@ ip link delete quorate-vxlan 2>/dev/null
 [ ! -x /usr/local/libexec/quorate/firewall ] || /usr/local/libexec/quorate/firewall close
 
 # This follows closing the firewall, because a table with its rules would seem to be in use.
-[ -z "$node_directories" ] || remove_plugins
+[ -z "$node_directories" ] || remove_plugins KUBE-
 nft list tables 2>/dev/null | grep -E " ($tables)$" | while read -r _ family name; do
   nft delete table "$family" "$name"
 done

@@ -56,24 +56,6 @@ const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] =>
     )
 }
 
-/**
- * Running pods keep the interfaces and routes of their plugin, so a change to or from `routed` is
- * refused. Between `none` and a manifest, only the installer of the user's plugin changes.
- */
-const validatePluginChange = (
-  { network: { plugin: previous } }: Cluster,
-  { network: { plugin: next } }: Cluster,
-): Problem[] =>
-  (previous.kind === 'routed') === (next.kind === 'routed')
-    ? []
-    : [
-        problem('field-cannot-change', {
-          field: 'spec.network.plugin',
-          was: previous.kind,
-          now: next.kind,
-        }),
-      ]
-
 const describeEtcdLocation = (cluster: Cluster): string => {
   const { external } = cluster.etcd
   if (external) {
@@ -193,7 +175,6 @@ export const findUnsupportedChanges = (
 ): Problem[] => [
   ...validateNetworkChange(applied, desired),
   ...validateIpv6Change(applied, desired),
-  ...validatePluginChange(applied, desired),
   ...validateProxyModeChange(applied, desired),
   ...(restored ? [] : validateLiveChanges(applied, desired, begun)),
 ]

@@ -118,6 +118,8 @@ export interface Stage {
   phases: Phase[]
   /** Dependencies that this stage adds to phases of other stages, if it is part of the run. */
   delays?: Partial<Record<PhaseId, Need[]>>
+  /** Pods do not work until this stage has ended, so no gate of the run waits for them. */
+  interruptsAllPods?: boolean
 }
 
 const allMachines = (cluster: Cluster): MachineSpec[] => cluster.machines
@@ -472,7 +474,8 @@ export const coreStages = {
         'cluster/plugin',
         'the network plugin is installed as in your manifest',
         'cluster',
-        [all('control-plane/answer')],
+        // flannel reads the annotations of its Node only when it starts.
+        [all('control-plane/answer'), all('cluster/nodes'), all('cluster/nodes-first')],
         { applies: (cluster) => cluster.network.plugin.kind === 'manifest' },
       ),
       phase(

@@ -37,7 +37,7 @@ export const networkUnit = 'quorate-network.service'
 export const networkScriptPath = `${libexec}/network`
 export const watchUnit = 'quorate-network-watch.service'
 const podRoutesPath = '/etc/quorate/pod-routes'
-const settingsPath = '/etc/quorate/network'
+export const networkSettingsPath = '/etc/quorate/network'
 
 const isNode = (machine: MachineSpec): boolean =>
   machine.roles.includes('control-plane') || machine.roles.includes('worker')
@@ -83,7 +83,11 @@ export const networkFiles = (
       ...script('network-watch', watchUnit),
       content: hasVxlan ? watchScript : omitSections(watchScript, 'VXLAN'),
     },
-    { path: settingsPath, content: renderSettings(cluster, machine, isRouted), unit: networkUnit },
+    {
+      path: networkSettingsPath,
+      content: renderSettings(cluster, machine, isRouted),
+      unit: networkUnit,
+    },
     {
       path: `/etc/systemd/system/${networkUnit}`,
       content: renderNetworkUnit(cluster, machine),
@@ -188,7 +192,7 @@ Before=containerd.service kubelet.service etcd.service haproxy.service nginx.ser
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-EnvironmentFile=${settingsPath}
+EnvironmentFile=${networkSettingsPath}
 ${listNetworkScripts(cluster, machine)
   .map((path) => `ExecStart=${path}\n`)
   .join('')}

@@ -28,9 +28,11 @@ import {
 import { findNodesBlockingKubeProxy, waitForKubeProxy } from './kube-proxy-rollout.js'
 import type { StepStatus, StepWork } from './step.js'
 
+export const pluginRecord = { namespace: 'kube-system', name: 'quorate-written-plugin' }
+
 /** Returns the objects in the manifest of the user's network plugin. */
 const buildPluginObjectSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
-  record: { namespace: 'kube-system', name: 'quorate-written-plugin' },
+  record: pluginRecord,
   objects: network.plugin.kind === 'manifest' ? parseManifestObjects(network.plugin.text) : [],
   findClusterFileField: () => 'spec.network.plugin.manifest',
 })

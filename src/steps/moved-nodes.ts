@@ -11,7 +11,7 @@ import type { StepContext } from './context.js'
 
 /**
  * Whether the Node's pod subnet differs from its machine's. That happens if a backup is restored on
- * a machine with a different address.
+ * a machine with a different address, or if the cluster had another network plugin.
  */
 export const hasPodSubnetMoved = (
   cluster: Cluster,
@@ -97,7 +97,7 @@ const finishMove = async (ctx: StepContext, replacement: Node): Promise<void> =>
     const spec = { ...replacement.spec, podCIDR, podCIDRs: listPodCidrs(cluster, machine) }
     await queryApiServer(ctx, (client) => replaceNode(client, { ...replacement, spec }))
 
-    const text = `has another address than before, so its pods now use ${podCIDR}`
+    const text = `its pods now use ${podCIDR}, which follows from its address`
     ctx.emit({ type: 'note', level: 'info', text, machine: name })
   }
 

@@ -54,6 +54,23 @@ const buildControlPlaneLabels = (
 }
 
 /**
+ * With the user's plugin, a Node keeps the subnets that it has. If they date from the plugin
+ * `routed`, omitting them would ask the API server to remove them, which it rejects.
+ */
+const buildPodSubnets = (
+  { cluster }: StepContext,
+  machine: MachineSpec,
+  liveNode: Node | undefined,
+): Node['spec'] => {
+  if (cluster.network.plugin.kind === 'routed') {
+    return { podCIDR: getNodePodCidr(cluster, machine), podCIDRs: listPodCidrs(cluster, machine) }
+  }
+
+  const { podCIDR, podCIDRs } = liveNode?.spec ?? {}
+  return podCIDR && podCIDRs ? { podCIDR, podCIDRs } : {}
+}
+
+/**
  * The Node that quorate applies for a machine. Applying replaces the whole list of taints, so it
  * includes those that users and Kubernetes have set on `liveNode`.
  */
@@ -84,9 +101,7 @@ const buildNode = (
       },
     },
     spec: {
-      ...(cluster.network.plugin.kind === 'routed'
-        ? { podCIDR: getNodePodCidr(cluster, machine), podCIDRs: listPodCidrs(cluster, machine) }
-        : {}),
+      ...buildPodSubnets(ctx, machine, liveNode),
       ...(taints.length > 0 || liveNode?.spec?.taints ? { taints } : {}),
     },
   }

@@ -60,18 +60,6 @@ describe('a field that a running cluster cannot change', () => {
   })
 })
 
-it("refuses a change between the routed pod network and the user's plugin", () => {
-  const [none, manifest] = [
-    withNetwork({ plugin: { kind: 'none' } }),
-    withNetwork({ plugin: { kind: 'manifest', path: 'plugin.yaml', text: '' } }),
-  ]
-  const refusal = [{ code: 'Q4063', data: { field: 'spec.network.plugin' } }]
-
-  expect(findUnsupportedChanges(applied, none)).toMatchObject(refusal)
-  expect(findUnsupportedChanges(manifest, applied)).toMatchObject(refusal)
-  expect(findUnsupportedChanges(none, manifest)).toEqual([])
-})
-
 describe('a change that would leave the data or the clients behind', () => {
   const withExternalEtcd = (hosts: string[], overrides: Partial<ExternalEtcd> = {}): Cluster => ({
     ...applied,

@@ -152,4 +152,18 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     ])
     expect(await observeState(withPlugin('flanneld'))).toBe('done')
   })
+
+  it('keep their subnets with a new plugin, and tell flannel their address without a virtual IP', async () => {
+    const routed = { ...stacked(), balancer: 'external' }
+    const ownPlugin = { ...routed, network: { ...routed.network, plugin: { kind: 'none' } } }
+    const charts = [{ name: 'flannel', values: { flannel: { args: ['--iface=eth1'] } } }]
+    await declare(routed)
+    expect(await observeState({ ...ownPlugin, addons: { charts } })).toBe('done')
+
+    await declare(ownPlugin)
+    expect(await getNode('w-1')).toMatchObject({
+      metadata: { annotations: { 'flannel.alpha.coreos.com/node-public-ip': '10.99.0.31' } },
+      spec: { podCIDR: '10.244.31.0/24' },
+    })
+  })
 })

@@ -16,3 +16,29 @@ export const usesVxlan = ({ network }: Network): boolean =>
 
 export const getPodMtu = (cluster: Network): number =>
   (cluster.network.mtu ?? defaultMtu) - (usesVxlan(cluster) ? vxlanOverheadBytes : 0)
+
+/** Pods cannot reach those of another mode. `plugin` is the user's own, whoever installs it. */
+export type PodNetworkMode = 'routed' | 'vxlan' | 'plugin'
+
+export const getPodNetworkMode = (cluster: Network): PodNetworkMode => {
+  if (cluster.network.plugin.kind !== 'routed') return 'plugin'
+  return usesVxlan(cluster) ? 'vxlan' : 'routed'
+}
+
+export const usesOwnPlugin = (cluster: Network): boolean => getPodNetworkMode(cluster) === 'plugin'
+
+export interface PodNetworkChange {
+  field: string
+  was: string
+  now: string
+}
+
+/** The field in which two clusters of different modes differ. */
+export const describePodNetworkChange = (from: Network, to: Network): PodNetworkChange =>
+  usesOwnPlugin(from) || usesOwnPlugin(to)
+    ? { field: 'spec.network.plugin', was: from.network.plugin.kind, now: to.network.plugin.kind }
+    : {
+        field: 'spec.network.encapsulation',
+        was: from.network.encapsulation ?? 'none',
+        now: to.network.encapsulation ?? 'none',
+      }

@@ -110,11 +110,14 @@ hosts are done, so that it can prove to the remaining hosts that they belong to 
   },
   'Q4063 field-cannot-change': {
     title: 'Field cannot change',
-    message: '{field} of a running cluster cannot change from {was} to {now}',
+    message: '{field} of a running cluster cannot change from {was} to {now}: {reason}',
     remedy:
       'set {field} to {was} again. To use {now}, create another cluster and move the workload there',
     explain: `Pods and Services keep their addresses and names, and Kubernetes does not change the
 pod subnet of a node. Parts of the cluster could no longer reach each other. Nothing was changed.
+
+spec.network.plugin and spec.network.encapsulation can change if quorate built the cluster, all
+nodes respond, and it has none of your pods or volumes.
 
 You can create a lab cluster again with the new value: quorate down, then quorate up.`,
     exit: 1,

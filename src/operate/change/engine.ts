@@ -191,8 +191,10 @@ const prepareRollout = async (
     .filter((name) => !unobservedMachines.has(name))
 
   const servingState = await observeServingState(session, new Set(interruptedMachines))
+  const skipsPodChecks = tree.stages.some((stage) => stage.interruptsAllPods)
   const rollout = planRollout(cluster, slots, {
     ...servingState,
+    ...(skipsPodChecks ? { passingChecks: [] } : {}),
     interrupts: new Set(interruptions.map(({ step }) => step.id)),
     unobserved: [...unobservedMachines],
   })

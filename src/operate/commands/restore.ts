@@ -8,6 +8,7 @@ import {
   importBackupEncryptionKeys,
   validateSavedEncryption,
 } from '../../features/encryption/operate/restore.js'
+import { validateBackupPlugin } from '../../features/pod-network/operate/refusals.js'
 import { adoptCAs, replaceCAs } from '../../pki/cas.js'
 import { endOutdatedRotation } from '../../pki/rotation.js'
 import { importLeaves } from '../../pki/share-leaves.js'
@@ -142,6 +143,7 @@ export const restore = async (
     takeKeys: (state) => importBackupKeys(state, contents),
     validate: async (context) => [
       ...(await runValidations(['etcdVersion', 'newHosts', 'queues', 'addresses'], context)),
+      ...validateBackupPlugin(getBackupAppliedChange(contents).cluster, target.cluster),
       ...(await validateSavedEncryption(context, contents)),
       ...(await restoreSecretFiles(context.target, contents.texts, options)),
     ],

@@ -3,6 +3,7 @@
 // machine and certificate commands are built on this.
 
 import { warnOfAddonDifferences } from '../../features/addons/operate/differences.js'
+import { noteMtuChange } from '../../features/pod-network/operate/mtu.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
 import { warnOfPinnedClients } from './machines/pinned-clients.js'
@@ -23,6 +24,7 @@ export const buildApplyProposal = (
   intent: { kind: 'apply', ...intent },
   validate: (context) => {
     if (scope.inFile) warnOfOtherEdits(context, scope.inFile)
+    noteMtuChange(context)
     return runValidations(allValidations, context, scope.dataLost)
   },
   plan: (context) => planRounds(context, scope),

@@ -10,6 +10,7 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
 import { compareVersions } from '../../config/version-change.js'
+import { getPodNetworkMode } from '../../features/pod-network/model.js'
 import type { Fleet } from '../../machine/fleet.js'
 import {
   balancers,
@@ -88,8 +89,8 @@ export const listUnfinishedSpecs = (unfinished: ChangeRecord | undefined): Clust
 ]
 
 /**
- * Equal for specs with the same etcd topology, load balancers and API endpoints: the things through
- * which machines depend on each other.
+ * Equal for specs with the same etcd topology, load balancers, API endpoints and pod network: the
+ * things through which machines depend on each other.
  */
 const getTopologyKey = (cluster: Cluster): string =>
   JSON.stringify([
@@ -97,6 +98,7 @@ const getTopologyKey = (cluster: Cluster): string =>
     cluster.balancer,
     balancers(cluster).map((balancer) => balancer.address),
     listApiEndpoints(cluster),
+    getPodNetworkMode(cluster),
   ])
 
 /** Reads the spec of the cluster as it runs. */

@@ -2,6 +2,7 @@
 // phases with those tests (steps/smoke-test/).
 
 import { isDeepStrictEqual } from 'node:util'
+import { getPodNetworkMode } from '../../../features/pod-network/model.js'
 import { keepsComponents } from '../../../features/takeover/model.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
@@ -27,6 +28,7 @@ const getNetworkSettings = (cluster: Cluster): unknown[] => [
   cluster.endpoint.address,
   cluster.endpoint.port,
   cluster.network.plugin.kind,
+  getPodNetworkMode(cluster),
   hasCoredns(cluster),
   hasKubeProxy(cluster),
 ]

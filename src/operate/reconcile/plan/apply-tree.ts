@@ -6,6 +6,7 @@ import { lifetimes } from '../../../config/lifetimes.js'
 import { contributeAddons } from '../../../features/addons/operate/scope.js'
 import { withEncryptionRounds } from '../../../features/encryption/operate/phases.js'
 import { contributeHardening } from '../../../features/hardening/operate.js'
+import { contributePodNetworkChange } from '../../../features/pod-network/operate/change.js'
 import { contributeProxyCleanup } from '../../../features/proxy-mode/operate.js'
 import { backupBeforeTakeover } from '../../../features/takeover/operate/backup.js'
 import { buildTakeoverContribution } from '../../../features/takeover/operate/tree.js'
@@ -91,6 +92,7 @@ export const buildApplyTree = async (
     await smokeTestNewBinaries(session, options), // test each upgraded node, and stop if it fails
     core.etcdMembers, // promote learners, remove previous members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, kubeadm's records
+    await contributePodNetworkChange(session, options), // remove the previous one, recreate pods
     await contributeProxyCleanup(session), // remove kube-proxy's leftover rules
     await reregisterDeletedNodes(session, options), // register them again
     await contributeAddons(session, options), // built-in ones, manifests, charts
