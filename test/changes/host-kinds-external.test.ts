@@ -9,6 +9,8 @@ const address = '10.99.0.9'
 const life = openLifeOnKinds('t-kinds-external', ['control-plane', 'etcd', 'worker'], {
   endpoint: { address },
   balancer: 'external',
+  // The drill expects an external balancer to check as often as this profile does.
+  timing: 'standard',
   network: { encapsulation: 'vxlan' },
 })
 const { lab, ok, operator, sh } = life.hosts
