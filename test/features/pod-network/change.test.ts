@@ -118,6 +118,19 @@ it('refuses other commands, an unreachable node, and an adopted cluster', async 
   expect(await decide(idleApi)).toContain('quorate did not build it')
 })
 
+it.each([
+  [[vxlan], 'changes'],
+  [[], 'no response from'],
+])('resumes in a stopped lab, but does not begin there (%#)', async (attempts, outcome) => {
+  const { decide, fleet } = await setUp(vxlan, { applied: routed, attempts })
+  fleet.isLab = true
+  for (const { name } of nodes(vxlan)) {
+    fleet.machine(name).read = () => Promise.reject(new Error('connection refused'))
+  }
+
+  expect(await decide(undefined)).toContain(outcome)
+})
+
 it('restores on empty hosts with another encapsulation, but not with another plugin', async () => {
   const { decide } = await setUp(vxlan, { applied: routed, installed: null })
 

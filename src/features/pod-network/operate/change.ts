@@ -15,7 +15,7 @@ import {
 import { podNetworkStage } from '../plan.js'
 import { cleanNode, markNode, readNodeNetwork, unmarkNode } from '../steps/nodes.js'
 import { recreatePods, removeAgents } from '../steps/pods.js'
-import { buildRefusal, findObstacle, isUnfinished, type ObservedNetwork } from './refusals.js'
+import { buildRefusal, findObstacle, type ObservedNetwork } from './refusals.js'
 
 /** Includes the attempts at a first build that never had an API server. */
 const readSpecs = async ({ state }: Session): Promise<Cluster[]> => {
@@ -36,11 +36,17 @@ const observeNetwork = async (
     names.map((name) => readNodeNetwork(fleet.machine(name)).catch(fallBackTo(undefined))),
   )
 
-  return {
-    specs,
-    networks: responses.filter((network) => network !== undefined),
-    unreachableNodes: names.filter((_, i) => !responses[i]),
+  const networks = responses.filter((network) => network !== undefined)
+  const unreachableNodes = names.filter((_, i) => !responses[i])
+
+  // Only `up` starts the machines of a lab. After an attempt, it would be refused with both files.
+  const wasAttempted = specs.map(getPodNetworkMode).includes(getPodNetworkMode(cluster))
+  if (fleet.isLab && wasAttempted && unreachableNodes.length > 0) {
+    return { specs, networks, unreachableNodes: [], hasBegun: true }
   }
+
+  const hasBegun = networks.some(({ mode }) => mode === 'changing')
+  return { specs, networks, unreachableNodes, hasBegun }
 }
 
 /**
@@ -94,7 +100,7 @@ export const contributePodNetworkChange = async (
   const change = describePodNetworkChange(previous, cluster)
   const obstacle = await findObstacle(ctx, observed, options)
   if (obstacle) {
-    throw new ProblemError(buildRefusal(change, obstacle, { hasBegun: isUnfinished(observed) }))
+    throw new ProblemError(buildRefusal(change, obstacle, observed))
   }
 
   return { stages: [podNetworkStage], work: buildWork(change, specs) }

@@ -24,13 +24,12 @@ export interface ObservedNetwork {
   /** Of the nodes that respond. */
   networks: readonly NodeNetwork[]
   unreachableNodes: readonly string[]
+  /** An earlier command has left the change unfinished. */
+  hasBegun: boolean
 }
 
 const maxNamedObjects = 8
 const moveWorkload = 'create another cluster and move the workload there'
-
-export const isUnfinished = ({ networks }: ObservedNetwork): boolean =>
-  networks.some(({ mode }) => mode === 'changing')
 
 /** The previous value is no way out of an unfinished change: going back is a change too. */
 export const buildRefusal = (
@@ -61,7 +60,7 @@ const findUserObjects = async (
   )
   if (!names) {
     // It had none when the change began, and the rest of the change may bring the API back.
-    if (isUnfinished(observed)) return undefined
+    if (observed.hasBegun) return undefined
 
     return {
       reason: 'no API server responds, so it may have pods or volumes',
@@ -89,7 +88,7 @@ export const findObstacle = async (
 
   // An unfinished change must not keep `restore` and `recover` from bringing the API back.
   const isRepair = addons === 'none'
-  if (isRepair && isUnfinished(observed)) return undefined
+  if (isRepair && observed.hasBegun) return undefined
 
   if (addons !== 'all') {
     return { reason: 'this command does not change the pod network', advice: 'run {apply}' }
