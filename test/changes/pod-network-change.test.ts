@@ -94,9 +94,9 @@ it('refuses with a pod of the user, and changes nothing', async () => {
   const before = await readNetworks()
 
   for (const args of [
-    ['plan', routedFile],
+    ['plan', flannelFile],
     ['apply', flannelFile, '--dry-run'],
-    ['apply', routedFile],
+    ['apply', flannelFile],
   ]) {
     const { exit, out, err } = await run(...args)
     expect(out + err).toMatch(/Q4063.*it has Pod default\/web\n.*delete these objects/)
@@ -140,7 +140,7 @@ it('changes back, and removes flannel', async () => {
   expect(await hosts.kubectl('get', 'daemonsets,secrets', '-A')).not.toContain('flannel')
 })
 
-it('returns to the working network after a change to one that cannot work', async () => {
-  expect((await run('apply', routedFile)).exit).not.toBe(0)
+it('returns to the previous network after an interruption', async () => {
+  await killApplyAt(flannelFile, 'pod-network/pods')
   await ok('apply', vxlanFile)
 })
