@@ -60,8 +60,6 @@ it('comes up, takes another node, and passes its checks', async () => {
 it('moves large responses between pods without ICMP, in both address families', () =>
   expectLargeResponses(hosts, machines, 2))
 
-it('passes a quick drill', () => ok('drill', file, '--quick', '--yes', name))
-
 it('closes the tunnel to a removed node', async () => {
   const readPeers = () =>
     sh('m-1', 'nft list set ip quorate_vxlan nodes; bridge fdb show dev quorate-vxlan')
@@ -72,3 +70,5 @@ it('closes the tunnel to a removed node', async () => {
   expect(await readPeers()).not.toContain('10.99.0.31')
   expect(await sh('w-1', 'ip link show type vxlan')).toBe('')
 })
+
+it('passes a quick drill', () => ok('drill', file, '--quick', '--yes', name))
