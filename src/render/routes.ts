@@ -116,13 +116,14 @@ const pluginTraffic = {
 }
 
 /**
- * Ports that machines and pods use on other hosts: API, etcd, kubelet, node-exporter, and the
- * speakers of MetalLB.
+ * Ports that machines and pods use on hosts: the API, also at a node's own proxy, etcd, kubelet,
+ * node-exporter, and the speakers of MetalLB.
  */
 const sharedPorts = (cluster: Cluster): number[] => [
   ...new Set([
     apiServerPort,
     ...listApiEndpoints(cluster).map((endpoint) => endpoint.port),
+    getNodeProxyEndpoint(cluster)?.port ?? apiServerPort,
     2379,
     2380,
     10_250,
