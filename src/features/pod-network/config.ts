@@ -1,10 +1,7 @@
 import { errorAt } from '../../config/finding.js'
 import { reportBadValue } from '../../config/rules/components.js'
 import type { Rule } from '../../config/rules/rule.js'
-import { getPodMtu, usesVxlan, vxlanOverheadBytes } from './model.js'
-
-/** Linux turns IPv6 off on an interface with a smaller MTU. */
-const minIpv6Mtu = 1280
+import { getPodMtu, minIpv6Mtu, usesVxlan, vxlanOverheadBytes } from './model.js'
 
 export const podNetworkFieldsNeedRouted: Rule = ({ cluster: { network } }) => {
   if (network.plugin.kind === 'routed') return []

@@ -9,13 +9,18 @@ export const vxlanPort = 4789
 /** The outer IPv4, UDP and VXLAN headers, and the inner Ethernet header. */
 export const vxlanOverheadBytes = 50
 
+/** RFC 8200. Linux turns IPv6 off on an interface with a smaller MTU. */
+export const minIpv6Mtu = 1280
+
 type Network = Pick<Cluster, 'network'>
 
 export const usesVxlan = ({ network }: Network): boolean =>
   network.plugin.kind === 'routed' && network.encapsulation === 'vxlan'
 
+export const getNetworkMtu = ({ network }: Network): number => network.mtu ?? defaultMtu
+
 export const getPodMtu = (cluster: Network): number =>
-  (cluster.network.mtu ?? defaultMtu) - (usesVxlan(cluster) ? vxlanOverheadBytes : 0)
+  getNetworkMtu(cluster) - (usesVxlan(cluster) ? vxlanOverheadBytes : 0)
 
 /** Pods cannot reach those of another mode. `plugin` is the user's own, whoever installs it. */
 export type PodNetworkMode = 'routed' | 'vxlan' | 'plugin'

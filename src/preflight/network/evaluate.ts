@@ -1,19 +1,17 @@
 // Turns the network's obstacles into errors and warnings.
 
 import { groupBy } from '../../base/group-by.js'
-import { vxlanOverheadBytes, vxlanPort } from '../../features/pod-network/model.js'
+import {
+  getNetworkMtu,
+  minIpv6Mtu,
+  vxlanOverheadBytes,
+  vxlanPort,
+} from '../../features/pod-network/model.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { podNetworkSettings } from '../../model/settings/pod-network.js'
 import type { Obstacle } from './measure.js'
-import {
-  getNetworkMtu,
-  isJoining,
-  isNewAddress,
-  isNewNeed,
-  type Need,
-  type Situation,
-} from './scope.js'
+import { isJoining, isNewAddress, isNewNeed, type Need, type Situation } from './scope.js'
 import { findLargestPacket, renderWorkingFields } from './working-fields.js'
 
 export interface NetworkVerdict {
@@ -22,8 +20,6 @@ export interface NetworkVerdict {
   refusedHosts: string[]
 }
 
-/** RFC 8200. */
-const minIpv6Mtu = 1280
 const maxListedHosts = 5
 
 const needNames: Readonly<Record<Need, string>> = {

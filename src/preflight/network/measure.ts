@@ -1,6 +1,6 @@
 // Tests the needs of a cluster file on the network, and returns those that are not clearly met.
 
-import { usesVxlan, vxlanPort } from '../../features/pod-network/model.js'
+import { getNetworkMtu, usesVxlan, vxlanPort } from '../../features/pod-network/model.js'
 import type { MachineSpec } from '../../model/cluster.js'
 import type { Prober } from './prober.js'
 import {
@@ -14,7 +14,6 @@ import {
 import {
   type AdditionalAddress,
   findUnusedPodAddress,
-  getNetworkMtu,
   isNewNeed,
   type Need,
   type Scope,

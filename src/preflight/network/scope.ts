@@ -11,7 +11,7 @@ import {
   type Range,
 } from '../../base/ipv4.js'
 import { getNodePodCidr } from '../../config/pod-cidr.js'
-import { usesVxlan } from '../../features/pod-network/model.js'
+import { getNetworkMtu, usesVxlan } from '../../features/pod-network/model.js'
 import {
   type ApiAddress,
   balancers,
@@ -23,7 +23,6 @@ import {
   nodes,
   workers,
 } from '../../model/cluster.js'
-import { defaultMtu } from '../../model/settings/pod-network.js'
 import type { Path } from './probes.js'
 
 export interface Situation {
@@ -58,8 +57,6 @@ export interface Scope {
 
 /** The most likely port of a Service with an address of the pool. */
 const httpsPort = 443
-
-export const getNetworkMtu = ({ network }: Cluster): number => network.mtu ?? defaultMtu
 
 const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'routed'
 
