@@ -6,6 +6,7 @@ import { inOrder } from '../e2e/in-order.js'
 import { openBareHosts } from '../hosts/bare-hosts.js'
 import { setUpFilteredSubnet } from '../hosts/cloud-networks.js'
 import { expectLargeResponses } from '../hosts/pod-traffic.js'
+import { passQuickDrill } from '../hosts/quick-drill.js'
 
 const name = 't-cloud-filtered'
 const machines = [
@@ -71,4 +72,4 @@ it('closes the tunnel to a removed node', async () => {
   expect(await sh('w-1', 'ip link show type vxlan')).toBe('')
 })
 
-it('passes a quick drill', () => ok('drill', file, '--quick', '--yes', name))
+it('passes a quick drill', () => passQuickDrill(hosts, file, name))

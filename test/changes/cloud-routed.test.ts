@@ -20,6 +20,7 @@ import {
   inProbePod,
   sendVxlanPacket,
 } from '../hosts/pod-traffic.js'
+import { passQuickDrill } from '../hosts/quick-drill.js'
 import { startCheckingBalancer } from './external-services.js'
 
 const name = 't-cloud-routed'
@@ -120,7 +121,7 @@ it('has its tunnels again after a reboot', async () => {
   await expectLargeResponses(hosts, machines)
 })
 
-it('passes a quick drill', () => ok('drill', file, '--quick', '--yes', name))
+it('passes a quick drill', () => passQuickDrill(hosts, file, name))
 
 it('leaves the hosts as they were', async () => {
   await ok('leave', file, '--yes', name)

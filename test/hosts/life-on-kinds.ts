@@ -10,6 +10,7 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import { machine } from '../e2e/clusters.js'
 import { openBareHosts } from './bare-hosts.js'
 import { ensureHostRoots } from './host-kinds.js'
+import { passQuickDrill } from './quick-drill.js'
 
 export const kinds = ['old', 'new', 'minimal']
 
@@ -121,7 +122,7 @@ age --decrypt --identity /run/backup-key ${backup.folder}/*.age | tar -tz`,
       expect(listing).toMatch(/^backup\.json$.*^authorities\/ca\.key$.*^etcd\.db$/ms)
     })
 
-    it('passes a quick drill', () => ok('drill', file, '--quick', '--yes', name))
+    it('passes a quick drill', () => passQuickDrill(hosts, file, name))
 
     it.each(kinds)('reboots the %s host', async (kind) => {
       await sh(kind, 'touch /run/before-reboot')
