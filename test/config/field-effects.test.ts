@@ -257,6 +257,8 @@ const effects: Record<string, Effect> = {
   },
   'spec.network.dnsDomain': { value: 'example.internal', text: 'example.internal' },
   'spec.network.nodePortRange': { value: '31000-31999', text: '31000-31999' },
+  'spec.network.encapsulation': { value: 'vxlan', text: '/etc/quorate/vxlan-nodes' },
+  'spec.network.mtu': { value: 1437, text: ': 1437,' },
   'spec.network.plugin': { value: 'routed', text: '/etc/cni/net.d/10-quorate.conflist' },
   'spec.network.plugin.manifest': { value: 'plugin.yaml', text: 'my-plugin' },
   'spec.virtualRouterId': { value: 198, text: 'virtual_router_id 198' },
