@@ -18,6 +18,8 @@ spec:
   balancer: haproxy-keepalived
   # Profile for all timeouts, from VRRP and etcd to the eviction of pods. Use fast for machines in one room.
   timing: fast
+  # Takes the pods of a lost node out of their Services within seconds.
+  fastFailover: true
   machines:
     # Two balancers are enough, in different zones.
     - { name: lb-1, address: 10.99.0.11, zone: a, roles: [balancer] }

@@ -53,7 +53,8 @@ echo "ip $(ip -j -4 addr show)"
   while read -r line; do echo "version $line"; done < /usr/local/share/quorate/versions
 
 # A unit starts at boot if a target has a link to it, and it is not masked.
-for unit in kubelet.service etcd.service haproxy.service nginx.service $managing; do
+for unit in kubelet.service etcd.service haproxy.service nginx.service $managing \
+  quorate-fast-failover.service; do
   set -- /etc/systemd/system/*.wants/"$unit"
   if [ ! -L "$1" ] || [ -c "/etc/systemd/system/$unit" ]; then echo "disabled $unit"; fi
 done

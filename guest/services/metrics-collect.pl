@@ -84,6 +84,9 @@ sub balancer {
 $SIG{PIPE} = sub { };
 while (1) {
   my @lines = (certificates(), backups(), balancer(), gauge('balancers_needed', 'How many balancers must work.', '', $ENV{NEEDED}));
+  # begin FAST_FAILOVER, the file that exists while that service works
+  push @lines, gauge('fast_failover_ready', 'Whether this control plane probes the nodes.', '', -e $ENV{FAST_FAILOVER} ? 1 : 0);
+  # end FAST_FAILOVER
   my $file;
   open($file, '>', "$ENV{METRICS}.new") and print $file @lines and close $file and rename "$ENV{METRICS}.new", $ENV{METRICS}
     or die "cannot write $ENV{METRICS}: $!\n";

@@ -2,6 +2,7 @@
 // that run without a file.
 
 import { formatAddress } from '../base/ipv4.js'
+import { findProbeTiming } from '../features/fast-failover/model.js'
 import { type BalancerKind, type Cluster, hasVirtualIp, type TimingName } from '../model/cluster.js'
 import { defaults } from './defaults.js'
 import { fitsDefaultCluster } from './lab-memory.js'
@@ -36,6 +37,15 @@ const profileLines = `  # hardened: encrypted Secrets, an audit log, no privileg
   security:
     profile: hardened
 `
+
+/** Hosts get the field as a comment, because their network may have longer interruptions. */
+const renderFastFailoverLines = (timing: TimingName, isForHosts = false): string => {
+  if (!findProbeTiming({ timing })) return ''
+
+  return `  # Takes the pods of a lost node out of their Services within seconds. Not with timing wide-area.
+  ${isForHosts ? '# ' : ''}fastFailover: true
+`
+}
 
 const zoneNames = 'abcdefghijklmnopqrstuvwxyz'
 
@@ -113,6 +123,7 @@ export const renderInitialClusterFile = (
 ): string => {
   const rows = buildMachineRows(options, hasVirtualIp({ balancer }))
   const endpoint = chooseEndpoint(rows, balancer)
+  const timing = options.timing ?? (options.hosts ? hostTiming : defaults.timing)
 
   // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod
   // subnet grows too.
@@ -133,8 +144,8 @@ spec:
   # haproxy-keepalived | haproxy-pacemaker (needs three balancers) | nginx-keepalived | node-local | external
   balancer: ${balancer}
   # Sets all timeouts. fast: labs, and lightly loaded machines in one room; standard: other hosts in one city; wide-area: further apart.
-  timing: ${options.timing ?? (options.hosts ? hostTiming : defaults.timing)}
-${options.hardened ? profileLines : ''}  network:
+  timing: ${timing}
+${renderFastFailoverLines(timing, options.hosts)}${options.hardened ? profileLines : ''}  network:
     podSubnet: ${needsLargerSubnets ? '10.128.0.0/12' : '10.244.0.0/16'}
     serviceSubnet: 10.96.0.0/16
 ${needsLargerSubnets ? '    machineSubnet: 10.99.0.0/20\n' : ''}    # routed = static routes between machines of one subnet; or { manifest: ./cni.yaml }; or none

@@ -39,6 +39,11 @@ import {
 import { getTiming } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import {
+  fastFailoverMs,
+  findProbeTiming,
+  hasFastFailover,
+} from '../features/fast-failover/model.js'
+import {
   apiServerCount,
   type Cluster,
   etcdMachines,
@@ -102,6 +107,20 @@ const predictServerWithoutEtcd = (timing: Timing, cluster: Cluster): OutageSpan 
  */
 const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): OutageSpan =>
   timing.etcd.silentMs > 0 ? apiGateMs(timing) : predictServerWithoutEtcd(timing, cluster)
+
+/**
+ * Requests to the test pods and to CoreDNS after a worker has lost power. Fast failover needs their
+ * replicas on another node. A worker with more roles can take the API or the controllers with it.
+ */
+const predictLostWorker = (cluster: Cluster): OutageSpan => {
+  const probeTiming = hasFastFailover(cluster) ? findProbeTiming(cluster) : undefined
+  const hasSpareReplicas = workers(cluster).length > 1 && cluster.dns.replicas > 1
+  const areDedicated = workers(cluster).every(({ roles }) => roles.length === 1)
+
+  return probeTiming && hasSpareReplicas && areDedicated
+    ? fastFailoverMs(probeTiming)
+    : unboundedOutage('the grace period of the node can outlast the fault')
+}
 
 /** The longest outage of new connections to the endpoint, by the kind of loss. */
 const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
@@ -200,6 +219,8 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
       )
     case 'carrier-lost':
       return hasSpareServer ? hostNodeLostMs(timing, cluster.hosted) : noOtherServer
+    case 'worker-lost':
+      return predictLostWorker(cluster)
     case 'zone-lost':
       return combineParallel(
         ...(hasVirtualIp(cluster) ? [vipFailover] : []),

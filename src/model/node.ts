@@ -1,5 +1,7 @@
 import type { Cluster, MachineSpec } from './cluster.js'
 
+export const kubeletPort = 10_250
+
 export interface DeclaredTaint {
   key: string
   value?: string

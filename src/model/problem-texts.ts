@@ -2,6 +2,7 @@
 export { addonCodes } from '../features/addons/problems.js'
 export { dualStackCodes } from '../features/dual-stack/problems.js'
 export { encryptionCodes } from '../features/encryption/problems.js'
+export { fastFailoverCodes } from '../features/fast-failover/problems.js'
 export { hardeningCodes } from '../features/hardening/problems.js'
 export { hostedCodes } from '../features/hosted/problems.js'
 export { monitoringCodes } from '../features/metrics/problems.js'

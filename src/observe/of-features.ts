@@ -1,4 +1,5 @@
 // Made by scripts/generate-docs. Do not edit.
+import { fastFailoverParts } from '../features/fast-failover/observe.js'
 import { hostedParts } from '../features/hosted/observe.js'
 
-export const featureParts = { ...hostedParts }
+export const featureParts = { ...fastFailoverParts, ...hostedParts }

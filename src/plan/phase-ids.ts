@@ -28,6 +28,7 @@ export const phaseIds = [
   'etcd/start',
   'etcd/usable',
   'etcd/writable',
+  'fast-failover/service',
   'hardening/exempt',
   'hardening/files',
   'hardening/namespaces',

@@ -14,6 +14,7 @@ import {
   nodes,
   workers,
 } from '../model/cluster.js'
+import { kubeletPort } from '../model/node.js'
 import { proxyAlivePort } from '../model/proxy.js'
 import { reachPort, watchesReach } from '../render/balancer-watches.js'
 import { apiServerPort, getProxyBinding, nodeLocalPort } from '../render/endpoint.js'
@@ -35,7 +36,6 @@ export interface NeededPort {
 }
 
 const loopback = '127.0.0.1'
-export const kubeletPort = 10_250
 
 /** Returns all ports that must be free on a machine. */
 export const listRequiredPorts = (cluster: Cluster, machine: MachineSpec): NeededPort[] => {

@@ -1,5 +1,7 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { metallbObjects } from '../features/addons/render/metallb.js'
+import { hasFastFailover } from '../features/fast-failover/model.js'
+import { fastFailoverObjects } from '../features/fast-failover/render/access.js'
 import type { Cluster } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import { corednsObjects } from './coredns.js'
@@ -44,6 +46,7 @@ export const clusterObjects = (cluster: Cluster): KubernetesObject[] => [
   ...(hasKubeProxy(cluster) ? kubeProxyObjects(cluster) : []),
   ...(hasCoredns(cluster) ? corednsObjects(cluster) : []),
   ...probeObjects(cluster),
+  ...(hasFastFailover(cluster) ? fastFailoverObjects() : []),
   ...metallbObjects(cluster),
   ...webObjects(cluster),
 ]

@@ -3,6 +3,7 @@
 // which keeps its own containerd and kubelet binaries.
 
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
+import { fastFailoverFiles } from '../features/fast-failover/render/service.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
 import { getPodMtu } from '../features/pod-network/model.js'
 import { listensEverywhere } from '../features/takeover/render.js'
@@ -291,6 +292,7 @@ export const machineFiles = (
     ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),
     ...healthGateFiles(cluster, machine, timing),
     ...metricsFiles(cluster, machine),
+    ...fastFailoverFiles(cluster, machine, timing),
     ...(needsDefragmentation(cluster, machine)
       ? defragmentFiles(machine, etcdMachines(cluster))
       : []),

@@ -1,5 +1,6 @@
 import { listInstalledBinaryPaths } from '../bundle/pins.js'
 import { userEncryptionConfigPath } from '../features/encryption/steps/unsafe-change.js'
+import { fastFailoverPaths } from '../features/fast-failover/render/service.js'
 import { metricsPaths } from '../features/metrics/render/services.js'
 import type { MachineFactsQuery } from '../observe/machine-script.js'
 import { registriesScriptPath } from '../render/containerd.js'
@@ -39,7 +40,7 @@ export const buildStepFactsQuery = (files: readonly string[]): MachineFactsQuery
     pendingUnitsPath,
     ...Object.values(configSmokeTestPaths),
     binarySmokeTestPath,
-    ...metricsPaths.filter((path) => !files.includes(path)),
+    ...[...metricsPaths, ...fastFailoverPaths].filter((path) => !files.includes(path)),
   ],
   directories: pullDirectories,
   exists: [

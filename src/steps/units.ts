@@ -2,6 +2,7 @@
 // API endpoint). `managers` are the virtual IP managers, keepalived and Pacemaker. `facts.written`
 // lists the load balancer configuration files that carry quorate's mark.
 
+import { fastFailoverUnit } from '../features/fast-failover/model.js'
 import { metricsUnits } from '../features/metrics/render/services.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
@@ -51,6 +52,7 @@ export const managedUnits = [
   apiGateUnit,
   etcdChecksUnit,
   ...metricsUnits,
+  fastFailoverUnit,
 ]
 
 /**

@@ -408,6 +408,7 @@ const effects: Record<string, Effect> = {
     text: 'MORE_PORTS="tcp:53:cluster"\nPODS',
     with: withPort(),
   },
+  'spec.fastFailover': { value: true, text: 'Environment=WINDOW_SECONDS=3' },
   'spec.metrics.enabled': {
     value: true,
     text: '--listen-metrics-urls=http://127.0.0.1:2381,http://10.99.0.11:2381',

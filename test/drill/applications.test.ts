@@ -6,6 +6,7 @@ import { renderDrillSummary } from '../../src/cli/draw/drill-summary.js'
 import { runDrill } from '../../src/drill/drill.js'
 import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { findOutageCauses } from '../../src/drill/report/application-causes.js'
+import { evaluateApplication } from '../../src/drill/report/application-verdict.js'
 import { renderHtmlReport } from '../../src/drill/report/html.js'
 import { renderJunitReport } from '../../src/drill/report/junit.js'
 import { renderMarkdownReport } from '../../src/drill/report/markdown.js'
@@ -211,4 +212,21 @@ it.each([
   [['unknown'], {}],
 ])('names the causes %j after the loss of w-1 and w-3', (kinds, facts) => {
   expect(findOutageCauses({ url, ...facts }, ['w-1', 'w-3']).map(({ kind }) => kind)).toEqual(kinds)
+})
+
+it.each([
+  ['worker-power', ['w-1'], { lacksFastFailover: true }, true],
+  ['worker-power', ['w-1'], {}, false],
+  ['worker-freeze', ['w-1'], { lacksFastFailover: true }, false],
+  ['zone-power', ['w-1', 'w-2'], { lacksFastFailover: true }, false],
+  ['holder-power', ['lb-1'], { lacksFastFailover: true }, false],
+])('after %s of %j with %j, proposes fast failover: %s', (id, machines, facts, isProposed) => {
+  const { causes } = evaluateApplication(
+    { url, replicas: [replica('w-1'), replica('w-2')], ...facts },
+    { id, victim: { machines }, domains: [], times: {}, effectProof: { proven: true } },
+    [{ failed: 40, total: 100, voided: 0, spanMs: 17_000, returnedMs: 20_000, uncertaintyMs: 0 }],
+    23_500,
+  )
+
+  expect(causes.some(({ kind }) => kind === 'no-fast-failover')).toBe(isProposed)
 })

@@ -109,6 +109,7 @@ export type PredictionKey =
   | 'control-plane-lost'
   | 'control-plane-stopped'
   | 'carrier-lost'
+  | 'worker-lost'
   | 'zone-lost'
   | 'pods-entry'
   | 'dns-pod-lost'

@@ -82,6 +82,21 @@ export const dependsOnMachines = (
   )
 }
 
+/** Fast failover helps if these machines lose power, and the application keeps a replica. */
+export const findFailoverCauses = (
+  facts: ApplicationFacts,
+  victims: readonly string[],
+): Cause[] => {
+  const losesReplica = listReadyReplicas(facts).some(({ machine = '' }) =>
+    victims.includes(machine),
+  )
+  if (!facts.lacksFastFailover || !losesReplica || dependsOnMachines(facts, victims)) return []
+
+  const message =
+    'fast failover would take the lost replicas out of the Service within seconds: add "fastFailover: true" to spec'
+  return [{ kind: 'no-fast-failover', says: message }]
+}
+
 /**
  * Why requests failed during a fault on these machines, as far as the objects show it. Never empty.
  */

@@ -23,6 +23,8 @@ export interface ApplicationFacts {
   machine?: string
   /** Absent if the replicas are unknown because there is no Service with a selector. */
   replicas?: Replica[]
+  /** The cluster does not have `spec.fastFailover`, which would cover this application. */
+  lacksFastFailover?: true
 }
 
 export type CauseKind =
@@ -33,6 +35,7 @@ export type CauseKind =
   | 'local-volume'
   | 'address-of-machine'
   | 'replica-lost'
+  | 'no-fast-failover'
   | 'unknown'
 
 export interface Cause {

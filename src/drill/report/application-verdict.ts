@@ -2,17 +2,23 @@
 // `must-hold` control is a run without a fault: an application that fails there cannot be
 // evaluated.
 
-import { dependsOnMachines, findOutageCauses, findWeaknesses } from './application-causes.js'
+import {
+  dependsOnMachines,
+  findFailoverCauses,
+  findOutageCauses,
+  findWeaknesses,
+} from './application-causes.js'
 import type {
   ApplicationFacts,
   ApplicationReport,
   ApplicationResult,
+  Cause,
 } from './application-report.js'
 import type { FaultReport, ProbeResult } from './drill-report.js'
 import { formatInteger, formatMs, joinWithAnd, plural } from './format.js'
 import { checkSampleCount, recoveredBeforeRevert } from './verdict.js'
 
-type Fault = Pick<FaultReport, 'control' | 'victim' | 'domains' | 'times' | 'effectProof'>
+type Fault = Pick<FaultReport, 'id' | 'control' | 'victim' | 'domains' | 'times' | 'effectProof'>
 type Evaluation = Pick<ApplicationResult, 'verdict' | 'says'>
 
 const evaluateOutage = (
@@ -46,6 +52,12 @@ const evaluateOutage = (
   }
 }
 
+/** A frozen or rebooting lab machine still responds to the probes of fast failover. */
+const findCauses = (facts: ApplicationFacts, { id, victim }: Fault): Cause[] => [
+  ...findOutageCauses(facts, victim.machines),
+  ...(id.endsWith('-power') ? findFailoverCauses(facts, victim.machines) : []),
+]
+
 /**
  * Evaluates one application during one fault. It passes if it recovered within the limit while the
  * fault was still active. The fault's own verdict is about the cluster and is not affected.
@@ -64,7 +76,7 @@ export const evaluateApplication = (
     url: facts.url,
     limitMs,
     measured,
-    causes: isDisturbed ? findOutageCauses(facts, fault.victim.machines) : [],
+    causes: isDisturbed ? findCauses(facts, fault) : [],
   }
 
   if (!result || sampleShortage) {

@@ -51,6 +51,8 @@ export const machineMetrics = {
   /** The balancer holds the virtual IP or can take it. */
   balancerReady: 'quorate_balancer_ready',
   balancersNeeded: 'quorate_balancers_needed',
+  /** Only on control planes with `spec.fastFailover`. */
+  fastFailoverReady: 'quorate_fast_failover_ready',
 } as const
 
 export interface ScrapeTarget {

@@ -63,7 +63,7 @@ export const withMetrics = (configure: StepWork): StepWork => ({
     await configure.run(ctx, machine)
     if (inactive.length + unused.length === 0) return
 
-    const script = guestScript('steps/metrics-services.sh', {
+    const script = guestScript('steps/optional-services.sh', {
       wanted: desired.join(' '),
       unwanted: metricsUnits.filter((unit) => unused.includes(metricsUnitPath(unit))).join(' '),
       files: unused.join(' '),

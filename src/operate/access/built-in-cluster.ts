@@ -17,15 +17,20 @@ import { getStateDir } from '../state/state.js'
 const minCpuPowerForFastProfile = 0.7
 
 /**
- * The built-in cluster with the timing profile of its lab. Undefined if there is no such lab yet.
+ * The built-in cluster with the timing profile of its lab, and with fast failover only if that lab
+ * has it. Undefined if there is no such lab yet.
  */
 const findExistingLab = async (cluster: Cluster): Promise<Cluster | undefined> => {
   const state = getStateDir(cluster.name, 'lab')
   const record = (await readIntended(state)) ?? (await readApplied(state))
-  return record && { ...cluster, timing: record.cluster.timing }
+  if (!record) return undefined
+
+  const { timing, fastFailover } = record.cluster
+  const { fastFailover: _default, ...otherFields } = cluster
+  return { ...otherFields, timing, ...(fastFailover ? { fastFailover } : {}) }
 }
 
-/** Loads the built-in cluster. If its lab exists, it keeps the timing profile of that lab. */
+/** Loads the built-in cluster. If its lab exists, it keeps the settings of that lab. */
 export const resolveBuiltInCluster = async (): Promise<Cluster> => {
   const cluster = builtInCluster()
   return (await findExistingLab(cluster)) ?? cluster

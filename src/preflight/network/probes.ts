@@ -3,7 +3,7 @@
 
 import { vxlanPort } from '../../features/pod-network/model.js'
 import type { MachineSpec } from '../../model/cluster.js'
-import { kubeletPort } from '../ports.js'
+import { kubeletPort } from '../../model/node.js'
 
 /** One direction between two hosts. */
 export interface Path {

@@ -1135,4 +1135,10 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
   unknownWhen('backup/recent', 'no control plane responds', (_, live) => {
     live.backups = [{ machine: 'cp-1' }]
   }),
+  falseWhen('fast-failover/running', 'Q5607', 'one is stopped', 'cp-2', /stopped/, (_, live) => {
+    itemAt(live.fastFailover, 1).failure = 'stopped'
+  }),
+  unknownWhen('fast-failover/running', 'a control plane does not respond', (_, live) => {
+    live.fastFailover?.pop()
+  }),
 ]

@@ -352,6 +352,7 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
     failed: 0,
     servers: controlPlanes(cluster).map((machine) => machine.name),
   })),
+  fastFailover: ['cp-1', 'cp-2', 'cp-3'].map((machine) => ({ machine })),
   ...(cluster.backup
     ? {
         backups: [

@@ -74,6 +74,12 @@ describe('a hosted control plane', () => {
       [`Q1651 ${hostedPath}.cluster`],
     ],
     [
+      'has fast failover',
+      [['spec:\n', 'spec:\n  fastFailover: true\n']],
+      [],
+      ['Q1791 spec.fastFailover'],
+    ],
+    [
       'has a host with a mistake',
       [],
       [['kind: Cluster', 'kind: Clutter']],

@@ -67,3 +67,10 @@ it('measures the CPU power, and parses the CPU quota of a container', () => {
     Infinity,
   ])
 })
+
+it('gives only a new lab fast failover', async () => {
+  expect((await resolveBuiltInCluster()).fastFailover).toBe(true)
+
+  recordLab('fast')
+  expect(await resolveBuiltInCluster()).not.toHaveProperty('fastFailover')
+})

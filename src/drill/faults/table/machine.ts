@@ -130,6 +130,7 @@ export const machineFaults: readonly FaultSpec[] = [
     title: 'Power loss of a worker',
     description: 'Its pods are lost. Services must stop using them.',
     kind: 'power',
+    expects: { also: { 'pod to Service to pod': 'worker-lost', DNS: 'worker-lost' } },
     ...workerDefaults,
   }),
   defineMachineFault({

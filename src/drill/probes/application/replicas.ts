@@ -3,6 +3,7 @@
 
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isReady, type KubernetesObject } from '../../../client/kubernetes-object.js'
+import { wouldFastFailoverHelp } from '../../../features/fast-failover/probes.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
 import { formatServiceName, type LocatedProbe } from './locate.js'
@@ -111,8 +112,9 @@ export const observeApplication = async (
     { labelSelector },
   )
 
-  const replicas = await Promise.all(
-    items.filter(isAlive).map((pod) => observeReplica(client, cluster, pod)),
-  )
-  return { ...facts, replicas }
+  const pods = items.filter(isAlive)
+  const replicas = await Promise.all(pods.map((pod) => observeReplica(client, cluster, pod)))
+  const lacksFastFailover = wouldFastFailoverHelp(cluster, service, pods)
+
+  return { ...facts, replicas, ...(lacksFastFailover ? { lacksFastFailover } : {}) }
 }

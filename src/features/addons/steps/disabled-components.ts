@@ -1,5 +1,5 @@
-// Removes CoreDNS, kube-proxy or MetalLB when the cluster file disables them. Objects that an
-// add-on now declares are handed over to it instead of deleted (see moves.ts).
+// Removes CoreDNS, kube-proxy, MetalLB or fast failover when the cluster file disables them. Objects
+// that an add-on now declares are handed over to it instead of deleted (see moves.ts).
 
 import { describeError } from '../../../base/describe-error.js'
 import { fieldManager, type KubernetesClient } from '../../../client/kubernetes.js'
@@ -24,6 +24,8 @@ import {
   readRecord,
 } from '../../../steps/edits/object-record.js'
 import type { StepWork } from '../../../steps/step.js'
+import { hasFastFailover } from '../../fast-failover/model.js'
+import { fastFailoverObjects } from '../../fast-failover/render/access.js'
 import { addonLabel } from '../render/built-in.js'
 import { memberlistSecret, metallbNamespace, metallbObjects } from '../render/metallb.js'
 import { formatKubectlCommand } from './apply.js'
@@ -146,6 +148,12 @@ const components: readonly Component[] = [
       metadata: { name: memberlistSecret, namespace: metallbNamespace },
     },
     losses: findMetallbLosses,
+  },
+  {
+    title: 'fast failover',
+    isOn: hasFastFailover,
+    objects: fastFailoverObjects,
+    losses: async () => [],
   },
 ]
 
@@ -271,8 +279,8 @@ const removeComponent = async (
 }
 
 /**
- * Wraps the step that applies the cluster objects, so that it first removes CoreDNS, kube-proxy and
- * MetalLB if the cluster file disables them.
+ * Wraps the step that applies the cluster objects, so that it first removes the components that the
+ * cluster file disables.
  */
 export const withComponentRemoval = (applyObjects: StepWork): StepWork => ({
   observe: (ctx, machine) =>

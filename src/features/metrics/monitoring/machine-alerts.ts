@@ -157,6 +157,15 @@ export const instanceAlerts: readonly Alert[] = [
     command: `quorate check ${cluster}`,
     problem: 'balancer-backend-down',
   },
+  {
+    ...lostInstance,
+    name: 'QuorateFastFailoverDown',
+    // The service cannot work without the API server of its machine.
+    when: `${perMachine(gauge.fastFailoverReady)} == 0 and on (cluster, machine) ${workingSeries('api-server')} == 1`,
+    summary: `Fast failover does not run on ${machine} of ${cluster}.`,
+    command: applyCommand,
+    problem: 'fast-failover-not-running',
+  },
 ]
 
 /** A target cannot be scraped, although its component works. */

@@ -9,7 +9,9 @@ import { proxyAlivePath, proxyAlivePort } from '../../../model/proxy.js'
 import { guestFile } from '../../../package.js'
 import { haproxyMetricsSocket } from '../../../render/haproxy.js'
 import { networkUnit } from '../../../render/routes.js'
+import { omitSections } from '../../../render/script-sections.js'
 import { getVipManager } from '../../../virtual-ip/managers.js'
+import { fastFailoverReadyPath, runsFastFailover } from '../../fast-failover/model.js'
 import { listScrapeJobs, metricsPorts } from '../model.js'
 import { defaultStatsUser } from '../settings.js'
 
@@ -86,16 +88,19 @@ const renderCollectorFiles = (cluster: Cluster, machine: MachineSpec): ManagedFi
     READY: readyPath,
   }
 
+  const probesNodes = runsFastFailover(cluster, machine)
+  const script = guestFile('services/metrics-collect.pl')
   const variables = {
     METRICS: gaugesPath,
     ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }),
     ...(readyScript && balancerVariables),
+    ...(probesNodes && { FAST_FAILOVER: fastFailoverReadyPath }),
   }
 
   return [
     {
       path: collectPath,
-      content: guestFile('services/metrics-collect.pl'),
+      content: probesNodes ? script : omitSections(script, 'FAST_FAILOVER'),
       mode: 0o755,
       unit: collectUnit,
     },

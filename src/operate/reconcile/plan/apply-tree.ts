@@ -5,6 +5,7 @@
 import { lifetimes } from '../../../config/lifetimes.js'
 import { contributeAddons } from '../../../features/addons/operate/scope.js'
 import { withEncryptionRounds } from '../../../features/encryption/operate/phases.js'
+import { contributeFastFailover } from '../../../features/fast-failover/operate.js'
 import { contributeHardening } from '../../../features/hardening/operate.js'
 import { contributePodNetworkChange } from '../../../features/pod-network/operate/change.js'
 import { contributeProxyCleanup } from '../../../features/proxy-mode/operate.js'
@@ -95,6 +96,7 @@ export const buildApplyTree = async (
     await contributePodNetworkChange(session, options), // remove the previous one, recreate pods
     await contributeProxyCleanup(session), // remove kube-proxy's leftover rules
     await reregisterDeletedNodes(session, options), // register them again
+    await contributeFastFailover(session), // start or remove its service on the control planes
     await contributeAddons(session, options), // built-in ones, manifests, charts
     await contributeHardening(session), // Pod Security for namespaces, file permissions
     restore ?? {}, // only `restore`: replace the data of etcd

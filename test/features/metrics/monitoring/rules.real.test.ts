@@ -128,6 +128,7 @@ const causes: [
     ['EtcdQuorumLost', 'MachineDown', 'EtcdMemberDown'],
     [-2, -1, 1],
   ],
+  [['cp-2 fast failover'], ['FastFailoverDown'], [1, 2, 1]],
   [['network'], ['ClusterUnreachable']],
   [['token'], ['MetricsMissing'], [1, 2, 1]],
   [['lb-1 machine'], ['MetricsMissing']],

@@ -100,6 +100,10 @@ export const buildInputSeries = (
       ',name="/etc/kubernetes/pki/front-proxy-ca.crt"',
     )
 
+    gauge(
+      'quorate_fast_failover_ready',
+      (state) => state.ready(machine) && state.runs(machine, 'fast failover'),
+    )
     gauge('quorate_backup_failed', (state) => state.has('backup'))
     gauge('quorate_backup_interval_seconds', () => 3600)
     gauge('quorate_backup_configured_timestamp_seconds', (state) =>

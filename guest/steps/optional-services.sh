@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts the services for metrics that a machine needs, and removes the others. Prints why a service
+# Starts the services of a feature that a machine needs, and removes the others. Prints why a service
 # does not start. Runs over SSH.
 #   wanted    units to enable and start, separated by spaces
 #   unwanted  units to stop

@@ -1,0 +1,11 @@
+import { z } from 'zod'
+
+export const fastFailoverSettings = {
+  fastFailover: z
+    .boolean()
+    .meta({
+      description:
+        "Whether the control planes probe the nodes, and take the pods of a lost node out of their Services within seconds. Absent = Services use them until the node's grace period has passed.",
+    })
+    .optional(),
+}

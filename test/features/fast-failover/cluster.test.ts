@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest'
+import { parse, stringify } from 'yaml'
+import { renderInitialClusterFile } from '../../../src/config/init.js'
+import { loadCluster } from '../../../src/config/load.js'
+import { getTiming } from '../../../src/config/timing.js'
+import { predict } from '../../../src/drill/predict.js'
+import { observeFastFailover } from '../../../src/features/fast-failover/observe.js'
+import { wouldFastFailoverHelp } from '../../../src/features/fast-failover/probes.js'
+import { fastFailoverFiles } from '../../../src/features/fast-failover/render/service.js'
+import { metricsFiles } from '../../../src/features/metrics/render/services.js'
+
+const initOptions = { name: 'a', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }
+
+const load = (spec, options = {}) => {
+  const file = parse(renderInitialClusterFile({ ...initOptions, ...options }))
+  return loadCluster(stringify({ ...file, spec: { ...file.spec, ...spec } }), 'a.yaml').cluster
+}
+
+const withFailover = load({ fastFailover: true })
+const withoutFailover = load({ fastFailover: undefined })
+
+it('init switches it on for a lab, and offers it as a comment for hosts', () => {
+  expect(load({}).fastFailover).toBe(true)
+  expect(load({}, { timing: 'wide-area' }).fastFailover).toBeUndefined()
+
+  const hostsFile = renderInitialClusterFile({ ...initOptions, hosts: true })
+  expect(parse(hostsFile).spec.fastFailover).toBeUndefined()
+  expect(parse(hostsFile.replace('# fastFailover:', 'fastFailover:')).spec.fastFailover).toBe(true)
+})
+
+it('only control planes get the service, and only with the field', () => {
+  const listMachines = (cluster) =>
+    cluster.machines
+      .filter((machine) => fastFailoverFiles(cluster, machine, getTiming(cluster)).length > 0)
+      .map(({ name }) => name)
+
+  expect(listMachines(withFailover)).toEqual(['cp-1', 'cp-2', 'cp-3'])
+  expect(listMachines(withoutFailover)).toEqual([])
+  expect(listMachines(load({ fastFailover: false }))).toEqual([])
+})
+
+it('the metrics have its gauge only where it runs', () => {
+  const listMachines = (cluster) =>
+    cluster.machines
+      .filter((machine) =>
+        metricsFiles({ ...cluster, metrics: { enabled: true } }, machine).some(({ content }) =>
+          /fast_failover/i.test(content),
+        ),
+      )
+      .map(({ name }) => name)
+
+  expect(listMachines(withFailover)).toEqual(['cp-1', 'cp-2', 'cp-3'])
+  expect(listMachines(withoutFailover)).toEqual([])
+})
+
+it.each([
+  ['fast', withFailover, 7000],
+  ['standard', load({ fastFailover: true, timing: 'standard' }), 9000],
+  ['no fast failover', withoutFailover, null],
+  ['one worker', load({ fastFailover: true }, { workers: 1 }), null],
+  ['workers with all roles', load({ fastFailover: true }, { workers: 0, balancers: 0 }), null],
+])('predicts the outage of a lost worker with %s', (_, cluster, worstMs) => {
+  expect(predict('worker-lost', cluster).worstMs).toBe(worstMs)
+})
+
+describe('a drill proposes it', () => {
+  const createPod = (kind, volumes = []) => ({
+    metadata: { ownerReferences: [{ kind, controller: true }] },
+    spec: { volumes },
+  })
+  const replicas = [createPod('ReplicaSet'), createPod('ReplicaSet')]
+  const claim = { persistentVolumeClaim: { claimName: 'data' } }
+
+  it('for stateless replicas', () => {
+    expect(wouldFastFailoverHelp(withoutFailover, { spec: {} }, replicas)).toBe(true)
+  })
+
+  it.each([
+    ['a cluster that has it', withFailover, {}, replicas],
+    ['wide-area', { ...withoutFailover, timing: 'wide-area' }, {}, replicas],
+    ['a headless Service', withoutFailover, { clusterIP: 'None' }, replicas],
+    ['a local traffic policy', withoutFailover, { externalTrafficPolicy: 'Local' }, replicas],
+    ['one replica', withoutFailover, {}, replicas.slice(1)],
+    ['a StatefulSet', withoutFailover, {}, [createPod('StatefulSet'), createPod('StatefulSet')]],
+    ['a claim', withoutFailover, {}, [...replicas, createPod('ReplicaSet', [claim])]],
+  ])('not for %s', (_, cluster, spec, pods) => {
+    expect(wouldFastFailoverHelp(cluster, { spec }, pods)).toBe(false)
+  })
+})
+
+it.each([
+  ['ready\n', undefined],
+  ['inactive\nan earlier error\n', 'stopped'],
+  ['activating\n', 'starting'],
+  ['activating\nerror: connection refused\n', 'does not start: error: connection refused'],
+])('reports the state %j', async (stdout, failure) => {
+  const machine = { name: 'cp-1', sh: async () => ({ stdout }) }
+  const facts = await observeFastFailover(machine, withFailover, { deadlineMs: 1000 })
+  expect(facts.failure).toBe(failure)
+})
