@@ -1,16 +1,13 @@
 import { join } from 'node:path'
-import type { FaultReport } from '../src/drill/report/drill-report.js'
-import { packageFile } from '../src/package.js'
-import { imageArchives } from '../test/in-use/images.js'
-import { measure } from './support/command.js'
+import { deployExampleApplication, getApplicationOutageSeconds } from './support/application.js'
 import { drill } from './support/drills.js'
 import { collect, report, toFigures } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
 import { withScratch } from './support/scratch.js'
 import { readCountSetting, selectCases } from './support/settings.js'
 
-// What the node grace period costs an application. A long one hurts when a worker is lost, and a
-// short one when workers merely cannot reach the API.
+// What the node grace period costs an application without fast failover. A long one hurts when a
+// worker is lost, and a short one when workers merely cannot reach the API.
 //   QUORATE_BENCH_ROUNDS=1   runs of each fault      QUORATE_BENCH_ONLY=eager,fast,standard   only these settings (support/guide.ts)
 const faults = {
   'worker-power': 'a worker loses power',
@@ -19,38 +16,22 @@ const faults = {
 
 const { values, note } = collect()
 
-/** Seconds from the first to the last failed request of the application. */
-const getOutageSeconds = ({ applications = [], effectProof }: FaultReport): number => {
-  const spans = applications.flatMap(({ measured }) => measured.map(({ spanMs }) => spanMs))
-  return effectProof.proven && spans.length > 0 ? Math.max(...spans) / 1000 : Number.NaN
+const measureFaults = async (file: string, settings: string, out: string): Promise<void> => {
+  const probe = await deployExampleApplication(file)
+  const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 1)
+  const runs = await drill(file, Object.keys(faults), rounds, out, probe)
+
+  for (const [id, label] of Object.entries(faults)) {
+    for (const run of runs.filter((candidate) => candidate.id === id)) {
+      note(`${settings}: ${label}`, getApplicationOutageSeconds(run))
+    }
+  }
 }
 
 await withScratch('lost-worker', async (scratch) => {
-  const { nginx } = await imageArchives()
   for (const settings of selectCases(['eager', 'fast', 'standard'])) {
-    await withSettings(scratch, settings as Settings, async (file) => {
-      const kubectl = (...args: string[]): Promise<unknown> =>
-        measure(['kubectl', '--file', file, '--', ...args])
-
-      await measure(['image', 'load', '--file', file, nginx, '--name', 'nginx:stable'])
-      await kubectl('apply', '-f', packageFile('examples/application/web.yaml'))
-      await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
-
-      const probe = ['--probe', 'http://web.default.svc/']
-      const runs = await drill(
-        file,
-        Object.keys(faults),
-        readCountSetting('QUORATE_BENCH_ROUNDS', 1),
-        join(scratch.root, settings),
-        probe,
-      )
-
-      for (const [id, label] of Object.entries(faults)) {
-        for (const run of runs.filter((candidate) => candidate.id === id)) {
-          note(`${settings}: ${label}`, getOutageSeconds(run))
-        }
-      }
-    })
+    const work = (file: string) => measureFaults(file, settings, join(scratch.root, settings))
+    await withSettings(scratch, settings as Settings, work, { hasFastFailover: false })
   }
 })
 

@@ -123,11 +123,12 @@ const variants = {
   eager: { timing: 'fast', flags: eagerFlags },
 } as const
 
-/** Runs `work` with the default cluster in these settings. */
+/** Runs `work` with the default cluster in these settings. The guides have no fast failover. */
 export const withSettings = <T>(
   { withCluster }: Scratch,
   settings: Settings,
   work: (file: string) => Promise<T>,
+  { hasFastFailover = settings !== 'guide' } = {},
 ): Promise<T> => {
   const { timing, flags } =
     settings === 'guide' || settings === 'eager'
@@ -141,7 +142,7 @@ export const withSettings = <T>(
     balancers: 2,
     zones: 3,
     timing,
-  })
+  }).replace('fastFailover: true', `fastFailover: ${hasFastFailover}`)
 
   return withCluster(text.replace('spec:\n', `spec:\n${flags}`), async (file) => {
     console.error(`${settings}: building the cluster`)
