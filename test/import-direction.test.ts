@@ -19,6 +19,7 @@ const ranks: readonly (readonly string[])[] = [
   ['steps'],
   ['check', 'doctor', 'observe', 'plan', 'elect', 'monitoring'],
   ['etcd', 'drain'],
+  ['impact'],
   ['render', 'pki', 'bundle', 'image', 'machine', 'lab', 'client'],
   ['config'],
   ['virtual-ip'],

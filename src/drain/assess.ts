@@ -1,7 +1,15 @@
 // Predicts the outcome of draining a node, without changing anything. A loss (the last replica, a
 // local volume, a pod without a controller) can be accepted with --accept-loss; an obstacle cannot.
 
+import { isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
+import {
+  getApplicationName,
+  isPodTerminating,
+  isStandalone,
+  type Pod,
+  podName,
+} from '../client/kubernetes-pod.js'
 import type { Loss } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
@@ -13,7 +21,7 @@ import {
   toEvictionProblem,
 } from './blocked-evictions.js'
 import { findEvictionBlocker } from './budgets.js'
-import { getCordonReason, isNodeUnreachable, type Node } from './cordon.js'
+import { getCordonReason } from './cordon.js'
 import { isDeletedBeforeReboot } from './daemon-pods.js'
 import {
   type DrainKind,
@@ -23,15 +31,7 @@ import {
   predictLosses,
 } from './losses.js'
 import { getEvictedApplications } from './paced-eviction.js'
-import {
-  corednsName,
-  getApplicationName,
-  isMovable,
-  isPodTerminating,
-  isStandalone,
-  type Pod,
-  podName,
-} from './pods.js'
+import { corednsName, isMovable } from './pods.js'
 import { findRecreationLosses } from './recreation.js'
 import { isStarting } from './start-time.js'
 import type { PodFailure } from './stuck-pods.js'

@@ -3,16 +3,16 @@
 
 import { groupBy } from '../base/group-by.js'
 import { isReady } from '../client/kubernetes-object.js'
-import { type Problem, problem } from '../model/problem.js'
-import { type Budget, findPodBudgets, lacksReadyPods } from './budgets.js'
-import { isInMaintenance } from './cordon.js'
 import {
   getApplicationName,
   getControllerRef,
   isPodTerminating,
   type Pod,
   podName,
-} from './pods.js'
+} from '../client/kubernetes-pod.js'
+import { type Problem, problem } from '../model/problem.js'
+import { type Budget, findPodBudgets, lacksReadyPods } from './budgets.js'
+import { isInMaintenance } from './cordon.js'
 import { getReplicaOwner } from './replicas.js'
 import {
   baseStartMs,

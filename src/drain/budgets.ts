@@ -1,8 +1,9 @@
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { getControllerRef, type Pod, podName } from '../client/kubernetes-pod.js'
+import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { NodeClient } from './access.js'
-import { canIgnoreBudget, getControllerRef, type Pod, podName } from './pods.js'
-import { type LabelSelector, matchesLabelSelector } from './selectors.js'
+import { canIgnoreBudget } from './pods.js'
 
 /** A PodDisruptionBudget. */
 export interface Budget extends KubernetesObject {

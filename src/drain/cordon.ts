@@ -1,25 +1,9 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { isCordoned, type Node } from '../client/kubernetes-node.js'
 import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 
 /** Annotation with the reason why quorate cordoned a node. Absent if another user cordoned it. */
 const reasonAnnotation = 'quorate.dev/cordoned-for'
-
-export interface Taint {
-  key: string
-  value?: string
-  effect: string
-}
-
-export interface Node extends KubernetesObject {
-  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string; podCIDRs?: string[] }
-  status?: {
-    allocatable?: Record<string, string>
-    conditions?: { type: string; status: string; reason?: string }[]
-    addresses?: { type: string; address: string }[]
-    nodeInfo?: { bootID?: string; kubeletVersion?: string }
-  }
-}
 
 export const nodePath = (name: string): string => `/api/v1/nodes/${name}`
 
@@ -30,14 +14,6 @@ export const readNode = async (access: ApiAccess, name: string): Promise<Node> =
   return node
 }
 
-/** Kubernetes treats a cordon as this taint, so a pod can tolerate it. */
-export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
-
-/** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
-export const isNodeUnreachable = ({ status }: Node): boolean =>
-  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
-
-export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
 export const getCordonReason = ({ metadata }: Node): string | undefined =>
   metadata.annotations?.[reasonAnnotation]
 

@@ -1,16 +1,15 @@
 import { until } from '../base/until.js'
-import { type ApiAccess, queryApiServer } from './access.js'
-import { isNodeUnreachable, type Node, readNode } from './cordon.js'
+import { isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
 import {
-  deletePodsInSequence,
   getControllerRef,
   getGracePeriodMs,
-  isMovable,
-  listPodsOnNode,
   type Pod,
   podName,
   tolerates,
-} from './pods.js'
+} from '../client/kubernetes-pod.js'
+import { type ApiAccess, queryApiServer } from './access.js'
+import { readNode } from './cordon.js'
+import { deletePodsInSequence, isMovable, listPodsOnNode } from './pods.js'
 import { changeTaint } from './taints.js'
 
 /**

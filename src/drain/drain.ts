@@ -6,27 +6,27 @@ import { realClock } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import { whileWaiting } from '../base/waiting.js'
+import { cordonTaint, isNodeUnreachable } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
+import {
+  getApplicationName,
+  getControllerRef,
+  getGracePeriodMs,
+  isPodTerminating,
+  listVolumeClaims,
+  type Pod,
+  podName,
+  tolerates,
+} from '../client/kubernetes-pod.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { cordonReasons, type DrainAssessment, type DrainIntent } from './assess.js'
 import { describeBlockedEviction } from './blocked-evictions.js'
 import { type Budget, listDisruptionBudgets } from './budgets.js'
-import { cordon, cordonTaint, isNodeUnreachable, readNode, uncordon } from './cordon.js'
+import { cordon, readNode, uncordon } from './cordon.js'
 import { watchRefusedEvictions } from './eviction-watch.js'
 import { createPacedEvictor, evictionIntervalMs, getEvictedApplications } from './paced-eviction.js'
-import {
-  getApplicationName,
-  getControllerRef,
-  getGracePeriodMs,
-  isMovable,
-  isPodTerminating,
-  listPodsOnNode,
-  listVolumeClaims,
-  type Pod,
-  podName,
-  tolerates,
-} from './pods.js'
+import { isMovable, listPodsOnNode } from './pods.js'
 import { findRecreationLosses } from './recreation.js'
 import { getDeclaredStartMs } from './start-time.js'
 import { endTurn, waitForTurn } from './turn.js'

@@ -1,7 +1,7 @@
 import { discardError } from '../base/trace.js'
 import { parseApiError } from '../client/kubernetes-error.js'
+import { type Pod, podName } from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
-import { type Pod, podName } from './pods.js'
 
 /** Refusals that resolve by themselves, besides those of disruption budgets (status 429). */
 const transientRefusals: readonly [status: number, text: string][] = [

@@ -1,6 +1,7 @@
 // Follows the evictions that a running drain is refused.
 
 import { realClock } from '../base/clock.js'
+import { getApplicationName, type Pod } from '../client/kubernetes-pod.js'
 import { ProblemError } from '../model/problem.js'
 import type { ApiAccess } from './access.js'
 import {
@@ -12,7 +13,6 @@ import {
   toEvictionProblem,
 } from './blocked-evictions.js'
 import { getEvictedApplications } from './paced-eviction.js'
-import { getApplicationName, type Pod } from './pods.js'
 import { type PodFailure, trackStuckPods } from './stuck-pods.js'
 import { readWorkloads } from './workloads.js'
 

@@ -3,19 +3,18 @@
 
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
-import { problemError } from '../model/problem.js'
-import { type ApiAccess, queryApiServer } from './access.js'
-import { type Node, readNode, type Taint } from './cordon.js'
+import type { Node, Taint } from '../client/kubernetes-node.js'
 import {
-  deletePodsInSequence,
-  isMovable,
   isStandalone,
-  listPodsOnNode,
   listVolumeClaims,
   type Pod,
   podName,
   tolerates,
-} from './pods.js'
+} from '../client/kubernetes-pod.js'
+import { problemError } from '../model/problem.js'
+import { type ApiAccess, queryApiServer } from './access.js'
+import { readNode } from './cordon.js'
+import { deletePodsInSequence, isMovable, listPodsOnNode } from './pods.js'
 import { changeTaint } from './taints.js'
 import { listAttachedVolumes, listPinnedVolumes } from './volumes.js'
 

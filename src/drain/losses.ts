@@ -2,25 +2,25 @@
 // a controller. An application is the owner of a pod, such as a Deployment. `leaving` names the
 // nodes that are drained, `staying` those that the cluster will have.
 
+import { cordonTaint, isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
-import type { Loss } from '../model/plan.js'
-import { problem } from '../model/problem.js'
-import type { ApiAccess } from './access.js'
-import { cordonTaint, isNodeUnreachable, type Node } from './cordon.js'
-import { Placement } from './placement.js'
 import {
   getApplicationName,
   isLongRunning,
-  isMovable,
   isPodTerminating,
   isStandalone,
   listVolumeClaims,
   type Pod,
   podName,
   tolerates,
-} from './pods.js'
-import { getPodRequests } from './requests.js'
-import { matchesNodeSelector } from './selectors.js'
+} from '../client/kubernetes-pod.js'
+import { getPodRequests } from '../client/kubernetes-pod-requests.js'
+import { matchesNodeSelector } from '../client/kubernetes-selector.js'
+import type { Loss } from '../model/plan.js'
+import { problem } from '../model/problem.js'
+import type { ApiAccess } from './access.js'
+import { Placement } from './placement.js'
+import { isMovable } from './pods.js'
 import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained. After a reboot or a kubelet upgrade, it accepts pods again. */

@@ -1,8 +1,8 @@
 import { realClock } from '../base/clock.js'
+import { getApplicationName, type Pod, podName } from '../client/kubernetes-pod.js'
 import type { ApiAccess, NodeClient } from './access.js'
 import { type Budget, findPodBudgets } from './budgets.js'
 import { evict } from './evict.js'
-import { getApplicationName, type Pod, podName } from './pods.js'
 import { describeMissingReplicas, getReplicaOwner } from './replicas.js'
 
 export const evictionIntervalMs = 500

@@ -1,17 +1,17 @@
 // A simplified kube-scheduler, which predicts whether the pods of a drained node fit elsewhere.
 
 import { parseMilliValue } from '../base/quantity.js'
+import { cordonTaint, isCordoned, type Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
-import { cordonTaint, isCordoned, type Node } from './cordon.js'
 import {
   isPodTerminating,
   listVolumeClaims,
   type Pod,
   type PodAffinityTerm,
   tolerates,
-} from './pods.js'
-import { getPodRequests, listLongRunningContainers } from './requests.js'
-import { matchesLabelSelector, matchesNodeSelector } from './selectors.js'
+} from '../client/kubernetes-pod.js'
+import { getPodRequests, listLongRunningContainers } from '../client/kubernetes-pod-requests.js'
+import { matchesLabelSelector, matchesNodeSelector } from '../client/kubernetes-selector.js'
 import type { Workloads } from './workloads.js'
 
 const getAntiAffinityTerms = ({ spec }: Pod): PodAffinityTerm[] =>

@@ -4,17 +4,17 @@
 import { parseMilliValue } from '../base/quantity.js'
 import { parseApiError } from '../client/kubernetes-error.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
-import type { Loss } from '../model/plan.js'
-import { type Problem, problem } from '../model/problem.js'
-import type { NodeClient } from './access.js'
-import { findMissingReference, type PodTemplate } from './pod-references.js'
 import {
   getApplicationName,
   getControllerRef,
   isPodTerminating,
   type Pod,
   podName,
-} from './pods.js'
+} from '../client/kubernetes-pod.js'
+import type { Loss } from '../model/plan.js'
+import { type Problem, problem } from '../model/problem.js'
+import type { NodeClient } from './access.js'
+import { findMissingReference, type PodTemplate } from './pod-references.js'
 import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
 
 interface Controller extends KubernetesObject {

@@ -2,8 +2,8 @@
 // PodDisruptionBudget.
 
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { getControllerRef, type OwnerReference, type Pod } from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
-import { getControllerRef, type OwnerReference, type Pod } from './pods.js'
 
 /**
  * If a controller does not have all its replicas ready after this time, it is assumed that it never

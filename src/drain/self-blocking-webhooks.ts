@@ -2,9 +2,9 @@
 // also admit the pod's replacement.
 
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
+import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from './access.js'
-import { isPodTerminating, type Pod } from './pods.js'
-import { type LabelSelector, matchesLabelSelector } from './selectors.js'
 
 interface Webhook {
   name: string

@@ -1,15 +1,15 @@
 // Explains why a pod is not ready, and decides whether waiting for it can still help.
 
 import { type Clock, realClock } from '../base/clock.js'
+import type { Node } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
-import type { Node } from './cordon.js'
 import {
   getApplicationName,
   getControllerRef,
   isPodTerminating,
   type Pod,
   podName,
-} from './pods.js'
+} from '../client/kubernetes-pod.js'
 
 export type PodFailureKind =
   | 'not-created'

@@ -1,5 +1,6 @@
+import type { Node, Taint } from '../client/kubernetes-node.js'
 import type { NodeClient } from './access.js'
-import { type Node, nodePath, type Taint } from './cordon.js'
+import { nodePath } from './cordon.js'
 
 /**
  * Adds or removes one taint of a node and keeps the others. A patch replaces the whole list, so the

@@ -5,6 +5,7 @@ import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import { whileWaiting } from '../base/waiting.js'
 import { isReady } from '../client/kubernetes-object.js'
+import { getApplicationName, isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
 import { problemCodes } from '../model/problem-codes.js'
 import type { ApiAccess } from './access.js'
 import {
@@ -16,7 +17,6 @@ import {
 import { predictLosses } from './losses.js'
 import { getEvictedApplications } from './paced-eviction.js'
 import { Placement } from './placement.js'
-import { getApplicationName, isPodTerminating, type Pod } from './pods.js'
 import { getDeclaredStartMs } from './start-time.js'
 import { readWorkloads, type Workloads } from './workloads.js'
 

@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { listVolumeClaims, type OwnerReference, type Pod } from '../client/kubernetes-pod.js'
+import type { NodeSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from './access.js'
-import { listVolumeClaims, type OwnerReference, type Pod } from './pods.js'
-import type { NodeSelector } from './selectors.js'
 
 interface VolumeAttachment extends KubernetesObject {
   spec: { nodeName: string; source: { persistentVolumeName?: string } }

@@ -1,8 +1,8 @@
 import { realClock } from '../base/clock.js'
+import type { Node } from '../client/kubernetes-node.js'
+import { isFinished, type Pod } from '../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { type Budget, listDisruptionBudgets } from './budgets.js'
-import type { Node } from './cordon.js'
-import { isFinished, type Pod } from './pods.js'
 import { listPinnedVolumes, type PinnedVolume } from './volumes.js'
 
 /** The objects that decide where pods can be scheduled. Finished pods are left out. */

@@ -1,6 +1,6 @@
+import { isCordoned, isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
 import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
-import { isCordoned, isNodeUnreachable, type Node } from './cordon.js'
 
 const getZone = ({ metadata }: Node): string | undefined =>
   metadata.labels?.['topology.kubernetes.io/zone']

@@ -1,11 +1,11 @@
 // Reads the evidence that drain/stuck-pods.ts needs about the pods of a workload. Changes nothing.
 
+import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { getControllerRef, isFinished, type Pod } from '../client/kubernetes-pod.js'
+import type { LabelSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from '../drain/access.js'
-import type { Node } from '../drain/cordon.js'
 import { findMissingReference, type PodTemplate } from '../drain/pod-references.js'
-import { getControllerRef, isFinished, type Pod } from '../drain/pods.js'
-import type { LabelSelector } from '../drain/selectors.js'
 import {
   diagnoseFailedCreate,
   diagnoseFailedReplicas,

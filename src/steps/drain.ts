@@ -2,10 +2,11 @@
 // The drain itself is in src/drain.
 
 import { sha256 } from '../base/sha256.js'
+import type { Node } from '../client/kubernetes-node.js'
 import { parseVersion } from '../config/versions.js'
 import { queryApiServer } from '../drain/access.js'
 import { cordonReasons } from '../drain/assess.js'
-import { type Node, nodePath, uncordon } from '../drain/cordon.js'
+import { nodePath, uncordon } from '../drain/cordon.js'
 import type { DrainOptions, DrainResult } from '../drain/drain.js'
 import { isFenced } from '../drain/fence.js'
 import { endTurn } from '../drain/turn.js'

@@ -1,4 +1,4 @@
-import type { Node } from '../drain/cordon.js'
+import type { Node } from '../client/kubernetes-node.js'
 import {
   balancers,
   type Cluster,

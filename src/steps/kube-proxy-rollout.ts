@@ -1,14 +1,10 @@
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
+import type { Node } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { getControllerRef, isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
-import type { Node } from '../drain/cordon.js'
-import {
-  deletePodsInSequence,
-  getControllerRef,
-  isPodTerminating,
-  type Pod,
-} from '../drain/pods.js'
+import { deletePodsInSequence } from '../drain/pods.js'
 import type { PodFailure } from '../drain/stuck-pods.js'
 import { getTargetNode } from '../drain/stuck-pods.js'
 import { getUnreadyReason } from '../features/addons/observe.js'

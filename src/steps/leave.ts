@@ -3,6 +3,7 @@
 
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
+import { isCordoned, type Node } from '../client/kubernetes-node.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
 import {
   assessWorkloads,
@@ -10,7 +11,7 @@ import {
   type DrainAssessment,
   type DrainIntent,
 } from '../drain/assess.js'
-import { cordon, isCordoned, type Node, nodePath } from '../drain/cordon.js'
+import { cordon, nodePath } from '../drain/cordon.js'
 import { isDrained, requireDrainable, rollBackCordon } from '../drain/drain.js'
 import { listPodsOnNode } from '../drain/pods.js'
 import { readWorkloads } from '../drain/workloads.js'

@@ -1,6 +1,7 @@
 // Runs a drain (src/drain) as part of a step, and reports its progress and warnings as events.
 
 import { groupBy } from '../base/group-by.js'
+import { getApplicationName, podName } from '../client/kubernetes-pod.js'
 import {
   assessDrain,
   type DrainAssessment,
@@ -11,7 +12,6 @@ import {
 import { describeBlockedEviction } from '../drain/blocked-evictions.js'
 import { terminateDaemonPods } from '../drain/daemon-pods.js'
 import { type DrainOptions, type DrainResult, drainNode, requireDrainable } from '../drain/drain.js'
-import { getApplicationName, podName } from '../drain/pods.js'
 import { reportPods } from '../drain/report-pods.js'
 import { controlPlanes, nodes } from '../model/cluster.js'
 import { recordApplications, requireApplications } from './applications/guard.js'

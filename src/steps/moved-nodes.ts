@@ -2,10 +2,11 @@
 // With the `routed` network plugin, a node's subnet is derived from its machine's address.
 
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { queryApiServer } from '../drain/access.js'
-import { type Node, nodePath } from '../drain/cordon.js'
+import { nodePath } from '../drain/cordon.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import type { StepContext } from './context.js'
 

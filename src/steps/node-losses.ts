@@ -1,10 +1,8 @@
 // Predicts which applications lose pods because of new taints or labels on their nodes. The user
 // must allow such a "loss" with --accept-loss.
 
-import type { NodeClient } from '../drain/access.js'
-import type { Node, Taint } from '../drain/cordon.js'
+import type { Node, Taint } from '../client/kubernetes-node.js'
 import {
-  corednsName,
   getApplicationName,
   getControllerRef,
   isFinished,
@@ -12,8 +10,10 @@ import {
   isPodTerminating,
   type Pod,
   tolerates,
-} from '../drain/pods.js'
-import { matchesLabelSelector, matchesNodeSelector } from '../drain/selectors.js'
+} from '../client/kubernetes-pod.js'
+import { matchesLabelSelector, matchesNodeSelector } from '../client/kubernetes-selector.js'
+import type { NodeClient } from '../drain/access.js'
+import { corednsName } from '../drain/pods.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { formatTaint, listDeclaredTaints } from '../model/node.js'
 import type { Loss } from '../model/plan.js'

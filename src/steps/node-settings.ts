@@ -2,8 +2,8 @@
 // a replacement host inherits the users' settings.
 
 import { fieldManager } from '../client/kubernetes.js'
+import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import type { Node } from '../drain/cordon.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { formatTaint } from '../model/node.js'
 import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'

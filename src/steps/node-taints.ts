@@ -1,4 +1,4 @@
-import type { Node, Taint } from '../drain/cordon.js'
+import type { Node, Taint } from '../client/kubernetes-node.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import {
   formatTaint,

@@ -2,10 +2,11 @@
 // cluster file with server-side apply. The entry point is `declareNodes`.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
+import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getNodePodCidr, listPodCidrs } from '../config/pod-cidr.js'
 import { type NodeClient, queryApiServer } from '../drain/access.js'
-import { getCordonReason, type Node, nodePath, uncordon } from '../drain/cordon.js'
+import { getCordonReason, nodePath, uncordon } from '../drain/cordon.js'
 import { admitDaemonPods, hasAwayTaint } from '../drain/daemon-pods.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import { type MachineSpec, nodes } from '../model/cluster.js'

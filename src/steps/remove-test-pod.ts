@@ -1,7 +1,7 @@
 import { describeError } from '../base/describe-error.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { podName } from '../client/kubernetes-pod.js'
 import { queryApiServer } from '../drain/access.js'
-import { podName } from '../drain/pods.js'
 import type { StepContext } from './context.js'
 
 /** Deletes a temporary pod, even after the signal has aborted. Only warns if that fails. */

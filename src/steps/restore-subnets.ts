@@ -3,8 +3,8 @@
 // that matches neither its bridge nor the other nodes' routes, so its pods would lose the network.
 
 import { describeError } from '../base/describe-error.js'
+import type { Node } from '../client/kubernetes-node.js'
 import { queryApiServer } from '../drain/access.js'
-import type { Node } from '../drain/cordon.js'
 import { etcdMachines, nodes } from '../model/cluster.js'
 import { restoreStaging } from '../render/etcd.js'
 import type { StepContext } from './context.js'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { parseMilliValue } from '../../src/base/quantity.js'
 import { isReady } from '../../src/client/kubernetes-object.js'
-import { getPodRequests } from '../../src/drain/requests.js'
+import { getPodRequests } from '../../src/client/kubernetes-pod-requests.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { inOrder } from '../e2e/in-order.js'
 

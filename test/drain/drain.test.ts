@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { cordon, getCordonReason, isCordoned, readNode, uncordon } from '../../src/drain/cordon.js'
+import { isCordoned } from '../../src/client/kubernetes-node.js'
+import { cordon, getCordonReason, readNode, uncordon } from '../../src/drain/cordon.js'
 import { type DrainOptions, drainNode } from '../../src/drain/drain.js'
 import { endTurn } from '../../src/drain/turn.js'
 import { requireOtherZonesInUse } from '../../src/drain/zones.js'

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest'
+import type { Node } from '../../src/client/kubernetes-node.js'
 import { defaultCluster } from '../../src/config/init.js'
-import type { Node } from '../../src/drain/cordon.js'
 import type { MachineFacts } from '../../src/model/observed.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { buildLeaveWork, type LeavingMachines } from '../../src/steps/leave.js'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import type { Node } from '../../src/client/kubernetes-node.js'
 import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
-import type { Node } from '../../src/drain/cordon.js'
 import type { Cluster, Role } from '../../src/model/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { declareNodes } from '../../src/steps/nodes.js'

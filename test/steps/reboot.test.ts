@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from 'vitest'
+import { isCordoned, type Node } from '../../src/client/kubernetes-node.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { cordon, isCordoned, type Node } from '../../src/drain/cordon.js'
+import { cordon } from '../../src/drain/cordon.js'
 import { hasAwayTaint } from '../../src/drain/daemon-pods.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { controlPlanes } from '../../src/model/cluster.js'

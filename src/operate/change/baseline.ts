@@ -3,8 +3,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { checkUntilStable } from '../../check/run-checks.js'
+import type { Node } from '../../client/kubernetes-node.js'
 import { queryApiServer } from '../../drain/access.js'
-import type { Node } from '../../drain/cordon.js'
 import { hasAwayTaint } from '../../drain/daemon-pods.js'
 import { isTakeoverUnfinished } from '../../features/takeover/operate/record.js'
 import { isUnreachableError } from '../../machine/ssh-errors.js'

@@ -1,6 +1,6 @@
 import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
-import { isPodTerminating } from '../../drain/pods.js'
+import { isPodTerminating } from '../../client/kubernetes-pod.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { prefersDnsOnWorkers } from '../../render/coredns-scheduling.js'
 import {

@@ -1,8 +1,12 @@
 // Finds the objects that need a loaded image: pods, and workloads that may still create pods.
 
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import {
+  type Container,
+  getApplicationName,
+  getControllerRef,
+} from '../../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
-import { type Container, getApplicationName, getControllerRef } from '../../drain/pods.js'
 import type { LoadedImage } from '../../image/loaded.js'
 import { isDigest, nameByDigest, normalizeImageName } from '../../image/reference.js'
 import { type Problem, problem } from '../../model/problem.js'

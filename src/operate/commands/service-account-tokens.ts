@@ -3,7 +3,7 @@
 
 import { createHash, createPublicKey } from 'node:crypto'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
-import { type Pod, podName } from '../../drain/pods.js'
+import { type Pod, podName } from '../../client/kubernetes-pod.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { nodes } from '../../model/cluster.js'

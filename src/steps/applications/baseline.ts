@@ -6,19 +6,18 @@ import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
 import { isTransient } from '../../client/kubernetes-error.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
-import type { NodeClient } from '../../drain/access.js'
 import {
   getApplicationName,
   getApplicationRef,
   isFinished,
   isLongRunning,
-  isMovable,
   isPodTerminating,
   isServing,
   isStandalone,
-  listPodsOnNode,
   type Pod,
-} from '../../drain/pods.js'
+} from '../../client/kubernetes-pod.js'
+import type { NodeClient } from '../../drain/access.js'
+import { isMovable, listPodsOnNode } from '../../drain/pods.js'
 import { probeNamespace } from '../../render/probe.js'
 
 type StatusCounter =

@@ -1,20 +1,21 @@
 // Compares applications with their baseline, at one moment.
 
 import { memo } from '../../base/memo.js'
-import type { NodeClient } from '../../drain/access.js'
-import { describePodFailures } from '../../drain/blocked-evictions.js'
-import { type Node, nodePath } from '../../drain/cordon.js'
-import { awayTaintKey } from '../../drain/daemon-pods.js'
+import type { Node } from '../../client/kubernetes-node.js'
 import {
   getApplicationName,
   isFinished,
   isServing,
   isStandalone,
-  listPodsOnNode,
   type Pod,
   tolerates,
-} from '../../drain/pods.js'
-import { matchesLabelSelector, matchesNodeSelector } from '../../drain/selectors.js'
+} from '../../client/kubernetes-pod.js'
+import { matchesLabelSelector, matchesNodeSelector } from '../../client/kubernetes-selector.js'
+import type { NodeClient } from '../../drain/access.js'
+import { describePodFailures } from '../../drain/blocked-evictions.js'
+import { nodePath } from '../../drain/cordon.js'
+import { awayTaintKey } from '../../drain/daemon-pods.js'
+import { listPodsOnNode } from '../../drain/pods.js'
 import type { PodFailure } from '../../drain/stuck-pods.js'
 import { readPodFailures, readWorkloadFailures } from '../../observe/pod-failures.js'
 import {

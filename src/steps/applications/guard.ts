@@ -1,7 +1,7 @@
 // A step calls `recordApplications` before it disrupts a node, and `requireApplications` after it.
 
+import type { Node } from '../../client/kubernetes-node.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
-import type { Node } from '../../drain/cordon.js'
 import { baseStartMs } from '../../drain/start-time.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'

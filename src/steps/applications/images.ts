@@ -5,10 +5,8 @@ import { mapWithConcurrency } from '../../base/concurrency.js'
 import { groupBy } from '../../base/group-by.js'
 import { type Memo, memo } from '../../base/memo.js'
 import { discardError } from '../../base/trace.js'
+import type { Node } from '../../client/kubernetes-node.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
-import { type NodeClient, queryApiServer } from '../../drain/access.js'
-import type { Node } from '../../drain/cordon.js'
-import type { MovingReplica } from '../../drain/losses.js'
 import {
   type Container,
   getApplicationName,
@@ -16,7 +14,9 @@ import {
   listContainers,
   type Pod,
   podName,
-} from '../../drain/pods.js'
+} from '../../client/kubernetes-pod.js'
+import { type NodeClient, queryApiServer } from '../../drain/access.js'
+import type { MovingReplica } from '../../drain/losses.js'
 import { isDigest, normalizeImageName } from '../../image/reference.js'
 import type { Loss } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'

@@ -3,8 +3,9 @@
 
 import { z } from 'zod'
 import { discardError } from '../../base/trace.js'
+import type { Node } from '../../client/kubernetes-node.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
-import { type Node, nodePath } from '../../drain/cordon.js'
+import { nodePath } from '../../drain/cordon.js'
 import type { Application } from './baseline.js'
 
 const annotation = 'quorate.dev/applications'

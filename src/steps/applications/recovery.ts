@@ -4,9 +4,10 @@
 import { realClock } from '../../base/clock.js'
 import { discardError } from '../../base/trace.js'
 import { whileWaiting } from '../../base/waiting.js'
+import { isCordoned, type Node } from '../../client/kubernetes-node.js'
+import { getGracePeriodMs, isPodTerminating } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
-import { isCordoned, type Node, nodePath } from '../../drain/cordon.js'
-import { getGracePeriodMs, isPodTerminating } from '../../drain/pods.js'
+import { nodePath } from '../../drain/cordon.js'
 import {
   baseStartMs,
   getDeclaredStartMs,

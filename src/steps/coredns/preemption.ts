@@ -1,15 +1,10 @@
 // Predicts whether a CoreDNS rollout would make the scheduler preempt an application's pod. That
 // counts as a "loss", which the user must allow with --accept-loss.
 
+import { getApplicationName, isPodTerminating, type Pod } from '../../client/kubernetes-pod.js'
 import type { ApiAccess } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
-import {
-  corednsName,
-  getApplicationName,
-  isMovable,
-  isPodTerminating,
-  type Pod,
-} from '../../drain/pods.js'
+import { corednsName, isMovable } from '../../drain/pods.js'
 import { readCachedWorkloads, type Workloads } from '../../drain/workloads.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Loss } from '../../model/plan.js'

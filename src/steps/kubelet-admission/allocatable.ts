@@ -2,7 +2,7 @@
 
 import { isMapping, type Mapping, mergeDeeply } from '../../base/merge.js'
 import { parseMilliValue } from '../../base/quantity.js'
-import type { Node } from '../../drain/cordon.js'
+import type { Node } from '../../client/kubernetes-node.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { kubeletConfiguration } from '../../render/kubelet.js'
 import { defaultEviction, mergeKubeletParts } from '../../render/kubelet-parts.js'

@@ -3,8 +3,10 @@
 
 import { describeError } from '../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
-import { type Node, nodePath } from '../../drain/cordon.js'
-import { isMovable, type Pod } from '../../drain/pods.js'
+import type { Node } from '../../client/kubernetes-node.js'
+import type { Pod } from '../../client/kubernetes-pod.js'
+import { nodePath } from '../../drain/cordon.js'
+import { isMovable } from '../../drain/pods.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { Loss } from '../../model/plan.js'
 import { ProblemError } from '../../model/problem.js'

@@ -2,10 +2,16 @@
 // admit now. This file predicts which (Kubernetes: pkg/kubelet/lifecycle/predicate.go).
 
 import { parseMilliValue, toMebibytes } from '../../base/quantity.js'
-import type { Node } from '../../drain/cordon.js'
-import { isFinished, isMirrorPod, isPodTerminating, type Pod, tolerates } from '../../drain/pods.js'
-import { getPodRequests } from '../../drain/requests.js'
-import { matchesNodeSelector } from '../../drain/selectors.js'
+import type { Node } from '../../client/kubernetes-node.js'
+import {
+  isFinished,
+  isMirrorPod,
+  isPodTerminating,
+  type Pod,
+  tolerates,
+} from '../../client/kubernetes-pod.js'
+import { getPodRequests } from '../../client/kubernetes-pod-requests.js'
+import { matchesNodeSelector } from '../../client/kubernetes-selector.js'
 import { formatTaint } from '../../model/node.js'
 import { probeNamespace } from '../../render/probe.js'
 import type { Eviction } from '../node-losses.js'

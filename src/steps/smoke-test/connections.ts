@@ -3,7 +3,8 @@
 
 import { fallBackTo } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
-import { getControllerRef, listPodsOnNode } from '../../drain/pods.js'
+import { getControllerRef } from '../../client/kubernetes-pod.js'
+import { listPodsOnNode } from '../../drain/pods.js'
 import { diagnosePod } from '../../drain/stuck-pods.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'

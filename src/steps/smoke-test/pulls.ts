@@ -2,8 +2,9 @@
 // to pull the images that it runs.
 
 import { sha256 } from '../../base/sha256.js'
+import type { Pod } from '../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../drain/access.js'
-import { listPodsOnNode, type Pod } from '../../drain/pods.js'
+import { listPodsOnNode } from '../../drain/pods.js'
 import { isDigest, nameByDigest, parseImageName } from '../../image/reference.js'
 import { probeNamespace } from '../../render/probe.js'
 import type { StepContext } from '../context.js'

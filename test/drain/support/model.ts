@@ -1,7 +1,7 @@
 import { ApiError, type KubernetesObject } from '../../../src/client/kubernetes.js'
 import { findKnownResource, getCollectionPath } from '../../../src/client/kubernetes-object.js'
+import type { Pod } from '../../../src/client/kubernetes-pod.js'
 import type { ApiAccess, NodeClient } from '../../../src/drain/access.js'
-import type { Pod } from '../../../src/drain/pods.js'
 
 interface Workload {
   replicas: number

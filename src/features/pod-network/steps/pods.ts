@@ -2,9 +2,10 @@
 
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
+import type { Node } from '../../../client/kubernetes-node.js'
+import { isPodTerminating, type Pod, podName } from '../../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { type Node, nodePath } from '../../../drain/cordon.js'
-import { isPodTerminating, type Pod, podName } from '../../../drain/pods.js'
+import { nodePath } from '../../../drain/cordon.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'

@@ -3,8 +3,6 @@
 
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { formatObjectName } from '../../../client/kubernetes-object.js'
-import { readRecord } from '../../../client/kubernetes-record.js'
-import { parseManifestObjects } from '../../../config/manifest.js'
 import {
   getApplicationName,
   isFinished,
@@ -12,7 +10,9 @@ import {
   isPodTerminating,
   type Pod,
   podName,
-} from '../../../drain/pods.js'
+} from '../../../client/kubernetes-pod.js'
+import { readRecord } from '../../../client/kubernetes-record.js'
+import { parseManifestObjects } from '../../../config/manifest.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { clusterObjects } from '../../../render/addons.js'
 import { probeNamespace } from '../../../render/probe.js'

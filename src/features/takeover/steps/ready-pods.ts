@@ -4,15 +4,15 @@
 import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
-import { type ApiAccess, type NodeClient, queryApiServer } from '../../../drain/access.js'
 import {
   isLongRunning,
   isPodTerminating,
   listContainers,
-  listPodsOnNode,
   type Pod,
   podName,
-} from '../../../drain/pods.js'
+} from '../../../client/kubernetes-pod.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from '../../../drain/access.js'
+import { listPodsOnNode } from '../../../drain/pods.js'
 import { problemError } from '../../../model/problem.js'
 import {
   applicationsPendingReason,

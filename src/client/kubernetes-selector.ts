@@ -1,4 +1,4 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import type { KubernetesObject } from './kubernetes-object.js'
 
 export interface Requirement {
   key: string

@@ -1,0 +1,26 @@
+import type { KubernetesObject } from './kubernetes-object.js'
+
+export interface Taint {
+  key: string
+  value?: string
+  effect: string
+}
+
+export interface Node extends KubernetesObject {
+  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string; podCIDRs?: string[] }
+  status?: {
+    allocatable?: Record<string, string>
+    conditions?: { type: string; status: string; reason?: string }[]
+    addresses?: { type: string; address: string }[]
+    nodeInfo?: { bootID?: string; kubeletVersion?: string }
+  }
+}
+
+/** Kubernetes treats a cordon as this taint, so a pod can tolerate it. */
+export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
+
+/** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
+export const isNodeUnreachable = ({ status }: Node): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
+
+export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true

@@ -1,0 +1,173 @@
+// The result of a prediction, as plain data for JSON output. Programs read the enumerated fields.
+// `message` and `hint` are plain text for people, and contain names from the cluster.
+
+/**
+ * What happens to the lost pods of a workload while their nodes stay down.
+ *
+ * - `automatic`: replacements start on other nodes.
+ * - `unknown`: the objects do not tell.
+ * - `needs-fencing`: replacements start once somebody declares the nodes out of service.
+ * - `unschedulable`: no remaining node fits a replacement.
+ * - `blocked`: something else that fails with the nodes prevents replacements.
+ * - `never`: nothing replaces the pods.
+ */
+export type Outcome =
+  | 'automatic'
+  | 'unknown'
+  | 'needs-fencing'
+  | 'unschedulable'
+  | 'blocked'
+  | 'never'
+
+/** Why the scheduler rejects a node. */
+export type SchedulingReason =
+  | 'volume-node-affinity'
+  | 'node-selector'
+  | 'node-affinity'
+  | 'node-not-ready'
+  | 'node-cordoned'
+  | 'taint'
+  | 'host-port'
+  | 'insufficient-resources'
+  | 'topology-spread'
+  | 'pod-affinity'
+  | 'pod-anti-affinity'
+  | 'no-other-node'
+
+export type RecoveryReason =
+  // automatic
+  | 'rescheduled'
+  // unknown
+  | 'custom-controller'
+  | 'custom-scheduler'
+  | 'resource-claim'
+  | 'job'
+  | 'replicated-storage'
+  | 'conditional-webhook'
+  | 'not-readable'
+  // needs-fencing. `pod-anti-affinity` has this outcome if only the lost pods are in the way.
+  | 'stateful-set'
+  | 'attached-volume'
+  | 'single-pod-volume'
+  | 'eviction-stopped'
+  | 'tolerates-unreachable'
+  // unschedulable
+  | SchedulingReason
+  // blocked
+  | 'admission-webhook'
+  | 'control-plane'
+  // never
+  | 'no-controller'
+  | 'daemon-set'
+  | 'static-pod'
+  | 'node-name'
+
+export interface Recovery {
+  outcome: Outcome
+  reason: RecoveryReason
+  /**
+   * Only for `automatic`: the time from the failure until the replacement is scheduled. It then
+   * has to start. The range covers the order in which Kubernetes evicts several nodes.
+   */
+  afterMs?: { min: number; max: number }
+  /** What happens and why, in lower case and without a full stop. */
+  message: string
+}
+
+export interface WorkloadReference {
+  /** Such as Deployment, StatefulSet, an operator's kind, or Pod if it has no controller. */
+  kind: string
+  namespace: string
+  name: string
+}
+
+export interface WorkloadImpact extends WorkloadReference {
+  /** Before the failure. */
+  readyReplicas: number
+  /** The ready replicas on the lost nodes. */
+  lostReplicas: number
+  /** Of the first replica to return if all are lost, or else of the last one. */
+  recovery: Recovery
+  /** The change that helps. */
+  hint: string
+}
+
+/** A Service that loses all its ready endpoints. */
+export interface ServiceImpact {
+  namespace: string
+  name: string
+  lostEndpoints: number
+  workloads: WorkloadReference[]
+  /** Of the first endpoint to return. */
+  recovery: Recovery
+}
+
+/** A function of the cluster that fails with the nodes. */
+export interface ClusterFunctionImpact {
+  kind: 'control-plane' | 'dns' | 'admission-webhook' | 'aggregated-api'
+  /** The component, the DNS Service as namespace/name, the webhook, or the APIService. */
+  name: string
+  /** What fails, in lower case and without a full stop. */
+  message: string
+  recovery: Recovery
+  hint: string
+}
+
+/**
+ * - `cluster`: a function of the cluster fails.
+ * - `outage`: a workload or Service is down, and is not known to return by itself.
+ * - `interruption`: workloads or Services are down, and all return by themselves.
+ * - `degraded`: everything keeps a ready replica, but some replicas are not known to return.
+ * - `none`: everything keeps a ready replica, and the lost ones return.
+ */
+export type ImpactSeverity = 'cluster' | 'outage' | 'interruption' | 'degraded' | 'none'
+
+/** What happens if some nodes fail at the same time and stay down. Each list has the worst first. */
+export interface Impact {
+  nodes: string[]
+  severity: ImpactSeverity
+  clusterFunctions: ClusterFunctionImpact[]
+  /** Workloads that lose all their ready replicas. */
+  workloads: WorkloadImpact[]
+  services: ServiceImpact[]
+  /**
+   * Workloads that keep a ready replica, but whose lost replicas are not known to return by
+   * themselves. Omits DaemonSets and static pods, which belong to their node.
+   */
+  degradedWorkloads: WorkloadImpact[]
+}
+
+export interface FailureDomain {
+  type: 'node' | 'zone' | 'label'
+  /** The node label that defines the domain. Absent for a node. */
+  label?: string
+  /** The name of the node, or the value of the label. */
+  name: string
+}
+
+export interface DomainImpact extends Impact {
+  domain: FailureDomain
+}
+
+/** Something that the prediction could not read or cannot know. */
+export interface Limitation {
+  reason:
+    | 'not-readable'
+    | 'assumed-timing'
+    | 'control-plane-not-visible'
+    | 'replicated-storage'
+    | 'service-without-selector'
+    | 'application-quorum'
+    | 'unlabeled-nodes'
+  message: string
+  /** What it applies to: resources such as `pods`, CSI drivers, nodes, or namespace/name. */
+  subjects: string[]
+}
+
+export interface ImpactReport {
+  /** How long Kubernetes waits before it marks a node as unreachable. */
+  nodeMonitorGracePeriodMs: number
+  /** The worst first. Empty if nodes or pods could not be read. */
+  domains: DomainImpact[]
+  limitations: Limitation[]
+}
