@@ -1,7 +1,7 @@
 import { discardError } from '../base/trace.js'
 import type { CallOptions, HttpClient } from './http.js'
 import { ApiError, parseJsonResponse } from './kubernetes-error.js'
-import type { KubernetesList } from './kubernetes-object.js'
+import type { KubernetesList, KubernetesObject } from './kubernetes-object.js'
 
 /**
  * `deadlineMs` is the longest time without data, so a list of any size completes while the server
@@ -18,6 +18,8 @@ export interface ListOptions extends CallOptions {
   resourceVersion?: string
   /** The objects contain only `metadata`. */
   metadataOnly?: boolean
+  /** Replaces each object when its page arrives, so that a large list is never in memory whole. */
+  transform?: (object: KubernetesObject) => unknown
 }
 
 /** The page size of kubectl and of the informers. */
@@ -40,6 +42,7 @@ const readPage = async <T>(
     limit = pageSize,
     resourceVersion,
     metadataOnly,
+    transform,
     ...callOptions
   } = options
 
@@ -62,9 +65,10 @@ const readPage = async <T>(
     resetDeadlineOnData: true,
   })
 
-  const page = parseJsonResponse<KubernetesList<T>>(response, http.endpoint, `GET ${collection}`)
+  const page = parseJsonResponse<KubernetesList>(response, http.endpoint, `GET ${collection}`)
   // An empty list of metadata has `items: null`.
-  return { ...page, items: page.items ?? [] }
+  const items = page.items ?? []
+  return { ...page, items: (transform ? items.map(transform) : items) as T[] }
 }
 
 const readPages = async <T>(

@@ -1,0 +1,114 @@
+// Lists the objects that a prediction needs, from any Kubernetes cluster.
+
+import { basename } from 'node:path/posix'
+import { describeError } from '../base/describe-error.js'
+import { ApiError } from '../client/kubernetes-error.js'
+import type { ListOptions } from '../client/kubernetes-list.js'
+import type { ClusterObjects } from './objects.js'
+import {
+  reduceApiService,
+  reduceController,
+  reduceNamespace,
+  reduceNode,
+  reducePod,
+  reduceService,
+  reduceVolume,
+  reduceVolumeAttachment,
+  reduceVolumeClaim,
+  reduceWebhookConfiguration,
+} from './read-fields.js'
+
+/** A `KubernetesClient` is one. */
+export interface ObjectLister {
+  list(path: string, options: ListOptions): Promise<{ items: unknown[] }>
+}
+
+export interface UnreadResource {
+  /** As in a role: `pods`, `statefulsets`. */
+  resource: string
+  reason: string
+}
+
+export interface ReadOptions {
+  signal?: AbortSignal | undefined
+  /** The longest time without data from the server. Default: 20 s. */
+  idleMs?: number
+  /** The deadline for everything. Default: 5 minutes. */
+  withinMs?: number
+}
+
+const admissionGroup = '/apis/admissionregistration.k8s.io/v1'
+
+/** The request for each kind. */
+export const collections: Readonly<Record<keyof ClusterObjects, ListOptions & { path: string }>> = {
+  nodes: { path: '/api/v1/nodes', transform: reduceNode },
+  pods: {
+    path: '/api/v1/pods',
+    fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
+    transform: reducePod,
+  },
+  namespaces: { path: '/api/v1/namespaces', transform: reduceNamespace },
+  services: { path: '/api/v1/services', transform: reduceService },
+  deployments: { path: '/apis/apps/v1/deployments', transform: reduceController },
+  statefulSets: { path: '/apis/apps/v1/statefulsets', transform: reduceController },
+  persistentVolumeClaims: { path: '/api/v1/persistentvolumeclaims', transform: reduceVolumeClaim },
+  persistentVolumes: { path: '/api/v1/persistentvolumes', transform: reduceVolume },
+  volumeAttachments: {
+    path: '/apis/storage.k8s.io/v1/volumeattachments',
+    transform: reduceVolumeAttachment,
+  },
+  mutatingWebhookConfigurations: {
+    path: `${admissionGroup}/mutatingwebhookconfigurations`,
+    transform: reduceWebhookConfiguration,
+  },
+  validatingWebhookConfigurations: {
+    path: `${admissionGroup}/validatingwebhookconfigurations`,
+    transform: reduceWebhookConfiguration,
+  },
+  apiServices: { path: '/apis/apiregistration.k8s.io/v1/apiservices', transform: reduceApiService },
+}
+
+const describeListError = (error: unknown): string => {
+  if (!(error instanceof ApiError)) return describeError(error)
+  if (error.status === 403) return 'this login may not list them in all namespaces'
+  if (error.status === 404) return 'the API server does not serve them'
+
+  // The error quotes the response, which can be a part of a pod with its environment.
+  if (error.status < 300) return 'the response is not JSON'
+  return describeError(error)
+}
+
+/**
+ * Lists all kinds, one page of each at a time, and keeps only the fields that a prediction uses. A
+ * kind that cannot be listed completely is absent from `objects`, and named in `unread`. Throws
+ * only the reason of the signal.
+ */
+export const readClusterObjects = async (
+  client: ObjectLister,
+  { signal, idleMs = 20_000, withinMs = 300_000 }: ReadOptions = {},
+): Promise<{ objects: ClusterObjects; unread: UnreadResource[] }> => {
+  const deadline = new AbortController()
+  const timeout = new Error(`the list was not complete after ${withinMs / 1000} s`)
+  const timer = setTimeout(() => deadline.abort(timeout), withinMs)
+  const signals = signal ? [signal, deadline.signal] : [deadline.signal]
+
+  const objects: Record<string, unknown[]> = {}
+  const unread: UnreadResource[] = []
+
+  const requests = Object.entries(collections).map(async ([kind, { path, ...options }]) => {
+    try {
+      const callOptions = { deadlineMs: idleMs, signal: AbortSignal.any(signals) }
+      const { items } = await client.list(path, { ...options, ...callOptions })
+      objects[kind] = items
+    } catch (error) {
+      unread.push({ resource: basename(path), reason: describeListError(error) })
+    }
+  })
+
+  await Promise.all(requests)
+  clearTimeout(timer)
+  signal?.throwIfAborted()
+
+  unread.sort((a, b) => a.resource.localeCompare(b.resource))
+  return { objects, unread }
+}
