@@ -75,7 +75,7 @@ const describeListError = (error: unknown): string => {
 
   // The error quotes the response, which can be a part of a pod with its environment.
   if (error.status < 300) return 'the response is not JSON'
-  return describeError(error)
+  return `status ${error.status}: ${error.text || error.reason}`
 }
 
 /**
