@@ -24,3 +24,12 @@ export const isNodeUnreachable = ({ status }: Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
 
 export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
+
+export const hostnameLabel = 'kubernetes.io/hostname'
+export const zoneLabel = 'topology.kubernetes.io/zone'
+
+/** The current label, and the deprecated one that old nodes and volumes may have instead. */
+export const zoneLabels: readonly string[] = [zoneLabel, 'failure-domain.beta.kubernetes.io/zone']
+
+export const getNodeZone = ({ metadata }: Node): string | undefined =>
+  zoneLabels.map((label) => metadata.labels?.[label]).find(Boolean)

@@ -35,6 +35,16 @@ export const getPodRequests = (pod: Pod): ReadonlyMap<string, number> => {
   addRequests(listLongRunningContainers(pod), (a, b) => a + b)
   // The largest init container, or the pod-level request, counts if it exceeds that sum.
   addRequests([...(pod.spec?.initContainers ?? []), pod.spec ?? {}], Math.max)
+  addRequests([{ resources: { requests: pod.spec?.overhead ?? {} } }], (a, b) => a + b)
+
   cache.set(pod, requests)
   return requests
+}
+
+/** Sorts pods by their requests for memory, and then for CPU. */
+export const compareLargestFirst = (a: Pod, b: Pod): number => {
+  const compare = (resource: string): number =>
+    (getPodRequests(b).get(resource) ?? 0) - (getPodRequests(a).get(resource) ?? 0)
+
+  return compare('memory') || compare('cpu')
 }

@@ -139,18 +139,23 @@ export const listVolumeClaims = ({ metadata, spec }: Pod): string[] =>
 export const getGracePeriodMs = ({ spec }: Pod): number =>
   (spec?.terminationGracePeriodSeconds ?? 0) * 1000
 
+export const getPriority = ({ spec }: Pod): number => spec?.priority ?? 0
+
 /**
- * Whether a pod tolerates a taint. An empty key or effect in a toleration is a wildcard. Operators
+ * A pod's first toleration of a taint. An empty key or effect in a toleration is a wildcard. Operators
  * that compare numbers count as a match.
  */
-export const tolerates = ({ spec }: Pod, taint: Taint): boolean =>
-  (spec?.tolerations ?? []).some(({ key, operator, value = '', effect }) => {
+export const findToleration = ({ spec }: Pod, taint: Taint): Toleration | undefined =>
+  spec?.tolerations?.find(({ key, operator, value = '', effect }) => {
     if (key && key !== taint.key) return false
     if (effect && effect !== taint.effect) return false
 
     const comparesValue = !operator || operator === 'Equal'
     return !comparesValue || value === (taint.value ?? '')
   })
+
+export const tolerates = (pod: Pod, taint: Taint): boolean =>
+  findToleration(pod, taint) !== undefined
 
 export const isFinished = ({ status }: Pod): boolean =>
   ['Succeeded', 'Failed'].includes(status?.phase ?? '')

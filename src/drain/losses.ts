@@ -14,8 +14,9 @@ import {
   podName,
   tolerates,
 } from '../client/kubernetes-pod.js'
-import { getPodRequests } from '../client/kubernetes-pod-requests.js'
+import { compareLargestFirst } from '../client/kubernetes-pod-requests.js'
 import { matchesNodeSelector } from '../client/kubernetes-selector.js'
+import { getAffinityTerms } from '../impact/scheduler/affinity-terms.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
 import type { ApiAccess } from './access.js'
@@ -56,15 +57,16 @@ const hasRegistered = ({ status }: Node): boolean =>
     ({ type, reason }) => type === 'Ready' && reason !== 'NodeStatusNeverUpdated',
   ) === true
 
-/** Sorts ready pods first, and then the largest requests for memory and CPU. */
-const comparePods = (a: Pod, b: Pod): number => {
-  const compareRequests = (resource: string): number =>
-    (getPodRequests(b).get(resource) ?? 0) - (getPodRequests(a).get(resource) ?? 0)
+const followsOtherPods = (pod: Pod): boolean => getAffinityTerms(pod).length > 0
 
-  return (
-    Number(isReady(b)) - Number(isReady(a)) || compareRequests('memory') || compareRequests('cpu')
-  )
-}
+/**
+ * Sorts ready pods first, and then the largest. Pods with a pod affinity come after the others,
+ * because they fit only if the pods that they follow do.
+ */
+const comparePods = (a: Pod, b: Pod): number =>
+  Number(isReady(b)) - Number(isReady(a)) ||
+  Number(followsOtherPods(a)) - Number(followsOtherPods(b)) ||
+  compareLargestFirst(a, b)
 
 /**
  * Groups the pods on leaving nodes by application. Omits applications with a ready replica on a

@@ -3,35 +3,17 @@
 
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import { isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
-import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
+import { matchesLabelSelector } from '../client/kubernetes-selector.js'
+import type { Webhook } from '../impact/objects.js'
+import { failsClosed, hasMatchConditions, interceptsNewPods } from '../impact/webhooks.js'
 import type { NodeClient } from './access.js'
-
-interface Webhook {
-  name: string
-  failurePolicy?: string
-  clientConfig: { service?: { namespace: string; name: string } }
-  rules?: { operations?: string[]; apiGroups?: string[]; resources?: string[] }[]
-  namespaceSelector?: LabelSelector
-  objectSelector?: LabelSelector
-  matchConditions?: unknown[]
-}
-
-const hasAny = (list: readonly string[] | undefined, ...values: string[]): boolean =>
-  values.some((value) => list?.includes(value))
 
 /**
  * Whether creating a pod fails while this webhook is down. Webhooks with match conditions are
  * skipped: only the API server can evaluate those, and they usually exclude the webhook's own pods.
  */
-const mustAdmitNewPods = ({ failurePolicy, rules = [], matchConditions = [] }: Webhook): boolean =>
-  failurePolicy !== 'Ignore' &&
-  matchConditions.length === 0 &&
-  rules.some(
-    (rule) =>
-      hasAny(rule.operations, 'CREATE', '*') &&
-      hasAny(rule.apiGroups, '', '*') &&
-      hasAny(rule.resources, 'pods', '*', '*/*'),
-  )
+const mustAdmitNewPods = (webhook: Webhook): boolean =>
+  failsClosed(webhook) && interceptsNewPods(webhook) && !hasMatchConditions(webhook)
 
 /** Whether the pod is the only ready backend of a webhook that must also admit its replacement. */
 const blocksReplacement = async (

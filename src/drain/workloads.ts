@@ -1,6 +1,12 @@
 import { realClock } from '../base/clock.js'
 import type { Node } from '../client/kubernetes-node.js'
+import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { isFinished, type Pod } from '../client/kubernetes-pod.js'
+import {
+  getAffinityTerms,
+  getAntiAffinityTerms,
+  needsNamespaceLabels,
+} from '../impact/scheduler/affinity-terms.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { type Budget, listDisruptionBudgets } from './budgets.js'
 import { listPinnedVolumes, type PinnedVolume } from './volumes.js'
@@ -11,7 +17,12 @@ export interface Workloads {
   pods: readonly Pod[]
   volumes: readonly PinnedVolume[]
   budgets: readonly Budget[]
+  /** Read only if an affinity term selects namespaces by their labels. */
+  namespaces?: readonly KubernetesObject[] | undefined
 }
+
+const selectsNamespacesByLabel = (pod: Pod): boolean =>
+  [...getAffinityTerms(pod), ...getAntiAffinityTerms(pod)].some(needsNamespaceLabels)
 
 export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
   queryApiServer(access, async (client) => {
@@ -24,11 +35,16 @@ export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
       listDisruptionBudgets(client),
     ])
 
+    const namespaces = pods.items.some(selectsNamespacesByLabel)
+      ? await client.list<KubernetesObject>('/api/v1/namespaces')
+      : undefined
+
     return {
       nodes: nodes.items,
       pods: pods.items.filter((pod) => !isFinished(pod)),
       volumes,
       budgets,
+      namespaces: namespaces?.items,
     }
   })
 

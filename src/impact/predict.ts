@@ -1,5 +1,18 @@
+// Predicts what goes down if nodes fail without notice. It assumes that they stay down, that their
+// Node objects stay, and that no autoscaler adds others. Pure: it only reads the given objects.
+
+import { hostnameLabel } from '../client/kubernetes-node.js'
+import { indexCluster } from './cluster-index.js'
+import { listDomains } from './domains.js'
+import { describeFailure } from './failure.js'
+import { findLifecycleSettings } from './lifecycle-settings.js'
+import { listLimitations, listUnreadKinds } from './limitations.js'
 import type { ClusterObjects } from './objects.js'
-import type { Impact, ImpactReport } from './report.js'
+import { sortImpacts } from './ranking.js'
+import { simulateReplacements } from './replacements.js'
+import type { DomainImpact, Impact, ImpactReport } from './report.js'
+import { summarizeFailure } from './summarize.js'
+import type { Workload } from './workloads.js'
 
 export interface ImpactOptions {
   /** By default from the flags of kube-controller-manager's pods, or else Kubernetes' default. */
@@ -13,15 +26,54 @@ export interface DomainOptions extends ImpactOptions {
   labels?: readonly string[]
 }
 
-/** Predicts the loss of these nodes. Undefined if nodes or pods could not be read. */
-export declare const predictImpact: (
+/**
+ * Predicts the loss of these nodes. Names that are not nodes are ignored. Undefined if nodes or pods
+ * could not be read.
+ */
+export const predictImpact = (
   objects: ClusterObjects,
   lostNodes: readonly string[],
-  options?: ImpactOptions,
-) => Impact | undefined
+  { nodeMonitorGracePeriodMs, isManaged = false }: ImpactOptions = {},
+): Impact | undefined => {
+  if (!objects.nodes || !objects.pods) return undefined
+
+  const index = indexCluster(objects, objects.nodes, objects.pods, nodeMonitorGracePeriodMs)
+  const nodes = [...new Set(lostNodes)].flatMap((name) => index.snapshot.nodes.find(name) ?? [])
+  const failure = describeFailure(index, nodes)
+  const { recoveries } = simulateReplacements(failure)
+
+  const topologyKey = nodes.length === 1 ? hostnameLabel : undefined
+  return summarizeFailure(failure, recoveries, { topologyKey, isManaged })
+}
 
 /** Predicts the loss of each node, of each zone, and of each value of `options.labels`. */
-export declare const predictDomainImpacts: (
+export const predictDomainImpacts = (
   objects: ClusterObjects,
-  options?: DomainOptions,
-) => ImpactReport
+  { nodeMonitorGracePeriodMs, isManaged = false, labels = [] }: DomainOptions = {},
+): ImpactReport => {
+  const { nodes, pods } = objects
+  if (!nodes || !pods) {
+    const settings = findLifecycleSettings(nodes ?? [], pods ?? [], nodeMonitorGracePeriodMs)
+    const limitations = listUnreadKinds(objects).slice(0, 1)
+    return { nodeMonitorGracePeriodMs: settings.gracePeriodMs, domains: [], limitations }
+  }
+
+  const index = indexCluster(objects, nodes, pods, nodeMonitorGracePeriodMs)
+  const domains: DomainImpact[] = []
+  const preemptingWorkloads = new Set<Workload>()
+
+  for (const { domain, nodes: members } of listDomains(nodes, labels)) {
+    const failure = describeFailure(index, members)
+    const { recoveries, preemptors } = simulateReplacements(failure)
+    for (const { workload } of preemptors) preemptingWorkloads.add(workload)
+
+    const topologyKey = domain.label ?? hostnameLabel
+    domains.push({ domain, ...summarizeFailure(failure, recoveries, { topologyKey, isManaged }) })
+  }
+
+  return {
+    nodeMonitorGracePeriodMs: index.settings.gracePeriodMs,
+    domains: sortImpacts(domains),
+    limitations: listLimitations(index, labels, domains, preemptingWorkloads),
+  }
+}

@@ -34,6 +34,7 @@ export type SchedulingReason =
   | 'pod-anti-affinity'
   | 'no-other-node'
 
+/** Grouped by their usual outcome. Some also occur with `unknown` or `needs-fencing`. */
 export type RecoveryReason =
   // automatic
   | 'rescheduled'
@@ -45,7 +46,7 @@ export type RecoveryReason =
   | 'replicated-storage'
   | 'conditional-webhook'
   | 'not-readable'
-  // needs-fencing. `pod-anti-affinity` has this outcome if only the lost pods are in the way.
+  // needs-fencing
   | 'stateful-set'
   | 'attached-volume'
   | 'single-pod-volume'
@@ -62,6 +63,11 @@ export type RecoveryReason =
   | 'static-pod'
   | 'node-name'
 
+export interface TimeRange {
+  min: number
+  max: number
+}
+
 export interface Recovery {
   outcome: Outcome
   reason: RecoveryReason
@@ -69,13 +75,13 @@ export interface Recovery {
    * Only for `automatic`: the time from the failure until the replacement is scheduled. It then
    * has to start. The range covers the order in which Kubernetes evicts several nodes.
    */
-  afterMs?: { min: number; max: number }
+  afterMs?: TimeRange
   /** What happens and why, in lower case and without a full stop. */
   message: string
 }
 
 export interface WorkloadReference {
-  /** Such as Deployment, StatefulSet, an operator's kind, or Pod if it has no controller. */
+  /** Such as Deployment, StatefulSet, an operator's kind, StaticPod, or Pod without a controller. */
   kind: string
   namespace: string
   name: string
@@ -159,8 +165,10 @@ export interface Limitation {
     | 'service-without-selector'
     | 'application-quorum'
     | 'unlabeled-nodes'
+    | 'scheduling-order'
+    | 'preemption'
   message: string
-  /** What it applies to: resources such as `pods`, CSI drivers, nodes, or namespace/name. */
+  /** What it applies to: resources such as `pods`, CSI drivers, nodes, workloads or Services. */
   subjects: string[]
 }
 

@@ -111,3 +111,12 @@ export const waitForCorednsDeployment = async (
     return isReached(deployment)
   })
 }
+
+/**
+ * For simulations that limit the replicas on each node themselves. The constraints would count the
+ * replicas that are being replaced.
+ */
+export const withoutSpreadConstraints = (pod: Pod): Pod => ({
+  ...pod,
+  spec: { ...pod.spec, topologySpreadConstraints: [] },
+})

@@ -13,7 +13,7 @@ import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
 import type { ObjectReview } from '../edits/managed-objects.js'
 import { formatObjectName } from '../edits/object-record.js'
 import { replacesServingPods } from '../kube-proxy-rollout.js'
-import { type Deployment, isCorednsPod } from './deployment.js'
+import { type Deployment, isCorednsPod, withoutSpreadConstraints } from './deployment.js'
 
 /** The value of the PriorityClass system-cluster-critical. */
 const criticalPriority = 2_000_000_000
@@ -33,8 +33,9 @@ export interface Rollout {
  */
 export const findPreemptedNode = (
   workloads: Workloads,
-  { pod, replicas, replacesPods, maxPerNode = replicas }: Rollout,
+  { pod: template, replicas, replacesPods, maxPerNode = replicas }: Rollout,
 ): string | undefined => {
+  const pod = withoutSpreadConstraints(template)
   const otherPods = workloads.pods.filter((candidate) => !isCorednsPod(candidate))
   const currentPods = workloads.pods.filter(
     (candidate) => isCorednsPod(candidate) && !isPodTerminating(candidate),

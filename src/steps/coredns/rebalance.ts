@@ -20,7 +20,12 @@ import {
   prefersDnsOnWorkers,
   workerAffinity,
 } from '../../render/coredns-scheduling.js'
-import { isCorednsPod, listCorednsPods, waitForCoredns } from './deployment.js'
+import {
+  isCorednsPod,
+  listCorednsPods,
+  waitForCoredns,
+  withoutSpreadConstraints,
+} from './deployment.js'
 
 export interface RebalanceContext extends ApiAccess {
   cluster: Cluster
@@ -72,7 +77,8 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
   }
 
   const placement = new Placement({ ...workloads, nodes: workloads.nodes.filter(isCandidate) }, [])
-  return placement.findNodeWithRoom(replica) === undefined ? undefined : replica
+  const node = placement.findNodeWithRoom(withoutSpreadConstraints(replica))
+  return node === undefined ? undefined : replica
 }
 
 /**

@@ -1,0 +1,102 @@
+// Indexes the objects of a cluster once, for the predictions of all its failure domains.
+
+import { groupBy } from '../base/group-by.js'
+import type { Node } from '../client/kubernetes-node.js'
+import { isReady } from '../client/kubernetes-object.js'
+import { isFinished, isServing, type Pod } from '../client/kubernetes-pod.js'
+import { type Component, listComponents } from './control-plane.js'
+import { EvictionSchedule } from './eviction.js'
+import { findLifecycleSettings, type LifecycleSettings } from './lifecycle-settings.js'
+import type { ApiService, ClusterObjects, Webhook } from './objects.js'
+import { listMatchingPods } from './scheduler/pod-index.js'
+import { Snapshot } from './scheduler/snapshot.js'
+import { type ServiceEndpoints, ServiceIndex } from './services.js'
+import { type ClaimedVolume, listVolumeTopologies, mapClaimsToVolumes } from './volumes.js'
+import { failsClosed } from './webhooks.js'
+import { mapPodsToWorkloads, type Workload } from './workloads.js'
+
+export interface ClusterIndex {
+  objects: ClusterObjects
+  snapshot: Snapshot
+  settings: LifecycleSettings
+  evictions: EvictionSchedule
+  /** Ready, not terminating, and on a ready node. */
+  readyPods: ReadonlySet<Pod>
+  workloads: ReadonlyMap<Pod, Workload>
+  volumes: ReadonlyMap<string, ClaimedVolume>
+  services: ServiceIndex
+  components: readonly Component[]
+  dns: ServiceEndpoints
+  /** Those that fail closed. The key is undefined if the endpoints are unknown. */
+  webhooks: ReadonlyMap<ServiceEndpoints | undefined, readonly Webhook[]>
+  /** The Services of webhooks that have no ready endpoint even before a failure. */
+  brokenWebhookServices: readonly ServiceEndpoints[]
+  apiServices: ReadonlyMap<ServiceEndpoints | undefined, readonly ApiService[]>
+  namespaceLabels: ReadonlyMap<string | undefined, Readonly<Record<string, string>>>
+}
+
+/** CoreDNS has kept the label of kube-dns, which finds it even if Services could not be read. */
+const findDns = (
+  snapshot: Snapshot,
+  services: ServiceIndex,
+  readyPods: ReadonlySet<Pod>,
+): ServiceEndpoints => {
+  const reference = { namespace: 'kube-system', name: 'kube-dns' }
+  const service =
+    services.find(reference) ?? services.find({ namespace: 'openshift-dns', name: 'dns-default' })
+  if (service) return service
+
+  const query = snapshot.pods.select({ matchLabels: { 'k8s-app': 'kube-dns' } }, ['kube-system'])
+  const pods = listMatchingPods(query).filter((pod) => readyPods.has(pod))
+  const [namedService] = pods.flatMap((pod) => services.listServices(pod))
+
+  return namedService ?? { ...reference, readyPods: pods }
+}
+
+const listWebhooks = (objects: ClusterObjects): Webhook[] =>
+  [objects.mutatingWebhookConfigurations, objects.validatingWebhookConfigurations]
+    .flatMap((configurations) => configurations ?? [])
+    .flatMap(({ webhooks = [] }) => webhooks)
+
+export const indexCluster = (
+  objects: ClusterObjects,
+  nodes: readonly Node[],
+  allPods: readonly Pod[],
+  gracePeriodMs: number | undefined,
+): ClusterIndex => {
+  const { namespaces } = objects
+  const pods = allPods.filter((pod) => !isFinished(pod))
+  const volumes = mapClaimsToVolumes(objects)
+  const topologies = listVolumeTopologies(volumes.values())
+  const snapshot = new Snapshot({ nodes, pods, volumes: topologies, namespaces })
+
+  const readyPods = new Set(
+    nodes.filter(isReady).flatMap((node) => snapshot.listPods(node).filter(isServing)),
+  )
+  const settings = findLifecycleSettings(nodes, pods, gracePeriodMs)
+  const services = new ServiceIndex(objects.services ?? [], snapshot.pods, readyPods)
+  const webhooks = groupBy(listWebhooks(objects).filter(failsClosed), ({ clientConfig }) =>
+    services.find(clientConfig.service),
+  )
+
+  return {
+    objects,
+    snapshot,
+    settings,
+    evictions: new EvictionSchedule(nodes, settings),
+    readyPods,
+    workloads: mapPodsToWorkloads(pods, readyPods, objects),
+    volumes,
+    services,
+    components: listComponents(pods, readyPods),
+    dns: findDns(snapshot, services, readyPods),
+    webhooks,
+    brokenWebhookServices: [...webhooks.keys()].flatMap((service) =>
+      service?.readyPods.length === 0 ? service : [],
+    ),
+    apiServices: groupBy(objects.apiServices ?? [], ({ spec }) => services.find(spec?.service)),
+    namespaceLabels: new Map(
+      namespaces?.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]),
+    ),
+  }
+}
