@@ -4,6 +4,7 @@ import { getOrCreate } from '../../base/get-or-create.js'
 import type { Pod, PodAffinityTerm } from '../../client/kubernetes-pod.js'
 import { type LabelSelector, matchesLabelSelector } from '../../client/kubernetes-selector.js'
 import type { ListItem } from '../objects.js'
+import type { CountQuery } from './pod-counts.js'
 import type { Bucket, PodIndex, PodQuery } from './pod-index.js'
 
 export interface ResolvedTerm {
@@ -12,10 +13,12 @@ export interface ResolvedTerm {
 }
 
 /** An anti-affinity term, and the pods that have it. */
-export interface SharedTerm extends ResolvedTerm {
-  key: string
+export interface SharedTerm {
+  pods: PodQuery
   /** Like a bucket of the index, it lists only indexed pods. */
   owners: Pod[]
+  selectedPodsQuery: CountQuery
+  ownersQuery: CountQuery
 }
 
 const noPods: PodQuery = { key: 'none', buckets: [], matches: () => false }
@@ -40,6 +43,7 @@ export class AffinityTerms {
   readonly #sharedTerms = new Map<string, SharedTerm>()
   readonly #sharedTermsByTarget = new Map<Bucket, SharedTerm[]>()
   readonly #sharedTermsByOwner = new Map<Pod, SharedTerm[]>()
+  readonly #sharedTermsBySelectedPod = new Map<Pod, SharedTerm[]>()
 
   constructor(
     private readonly index: PodIndex,
@@ -69,23 +73,45 @@ export class AffinityTerms {
   }
 
   /** The anti-affinity terms of other pods that select this one. */
-  listAntiAffinityAgainst(pod: Pod): SharedTerm[] {
-    return this.index
-      .listBuckets(pod)
-      .flatMap((bucket) => this.#sharedTermsByTarget.get(bucket) ?? [])
-      .filter((term) => term.pods.matches(pod))
+  listAntiAffinityAgainst(pod: Pod): readonly SharedTerm[] {
+    if (this.#sharedTerms.size === 0) return []
+
+    return getOrCreate(this.#sharedTermsBySelectedPod, pod, () =>
+      this.index
+        .listBuckets(pod)
+        .flatMap((bucket) => this.#sharedTermsByTarget.get(bucket) ?? [])
+        .filter((term) => term.pods.matches(pod)),
+    )
   }
 
-  #share(term: ResolvedTerm): SharedTerm {
-    const key = `${term.topologyKey} ${term.pods.key}`
+  #share({ topologyKey, pods }: ResolvedTerm): SharedTerm {
+    const key = `${topologyKey} ${pods.key}`
 
     return getOrCreate(this.#sharedTerms, key, () => {
-      const shared = { ...term, key, owners: [] }
-      for (const bucket of term.pods.buckets) {
-        getOrCreate(this.#sharedTermsByTarget, bucket, () => []).push(shared)
+      const owners: Pod[] = []
+      const term: SharedTerm = {
+        pods,
+        owners,
+        selectedPodsQuery: {
+          key: `selected by ${key}`,
+          topologyKey,
+          buckets: pods.buckets,
+          includes: ({ pod }) => pods.matches(pod),
+        },
+        ownersQuery: {
+          key: `owners of ${key}`,
+          topologyKey,
+          buckets: [owners],
+          includes: ({ pod }) => this.listAntiAffinity(pod).includes(term),
+        },
       }
 
-      return shared
+      this.#sharedTermsBySelectedPod.clear()
+      for (const bucket of pods.buckets) {
+        getOrCreate(this.#sharedTermsByTarget, bucket, () => []).push(term)
+      }
+
+      return term
     })
   }
 

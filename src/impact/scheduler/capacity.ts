@@ -27,14 +27,17 @@ interface Usage {
   ports: HostPort[]
 }
 
-const listHostPorts = (pod: Pod): HostPort[] =>
-  listLongRunningContainers(pod)
-    .flatMap(({ ports = [] }) => ports)
-    .filter(({ hostPort }) => hostPort)
-    .map(({ hostPort, protocol = 'TCP', hostIP }) => ({
-      port: `${hostPort}/${protocol}`,
-      address: hostIP || '0.0.0.0',
-    }))
+const listHostPorts = (pod: Pod): HostPort[] => {
+  const hostPorts: HostPort[] = []
+  for (const { ports = [] } of listLongRunningContainers(pod)) {
+    for (const { hostPort, protocol = 'TCP', hostIP } of ports) {
+      if (hostPort)
+        hostPorts.push({ port: `${hostPort}/${protocol}`, address: hostIP || '0.0.0.0' })
+    }
+  }
+
+  return hostPorts
+}
 
 const portsOverlap = (a: HostPort, b: HostPort): boolean => {
   if (a.port !== b.port) return false
@@ -54,6 +57,7 @@ export const getDemand = (pod: Pod, mayPreempt: boolean): Demand => {
 /** The resources and host ports that the pods of one node use. */
 export class NodeCapacity {
   readonly #usageByPriority = new Map<number, Usage>()
+  #score: number | undefined
 
   /** A node that reports no allocatable resources has room for anything. */
   private constructor(private readonly allocatable: ReadonlyMap<string, number> | undefined) {}
@@ -82,6 +86,7 @@ export class NodeCapacity {
       ports: [],
     }))
 
+    this.#score = undefined
     ports.push(...listHostPorts(pod))
     for (const [resource, request] of getPodRequests(pod)) {
       requests.set(resource, (requests.get(resource) ?? 0) + request)
@@ -108,10 +113,13 @@ export class NodeCapacity {
 
   /** Higher for a node with more of its CPU, memory and pods free (scheduler: LeastAllocated). */
   get score(): number {
+    if (this.#score !== undefined) return this.#score
+
     const getFreeShare = (resource: string): number =>
       this.#getFree(resource, Number.NEGATIVE_INFINITY) / (this.allocatable?.get(resource) || 1)
 
-    return getFreeShare('cpu') + getFreeShare('memory') + getFreeShare('pods')
+    this.#score = getFreeShare('cpu') + getFreeShare('memory') + getFreeShare('pods')
+    return this.#score
   }
 
   #isPortInUse(hostPort: HostPort, minPriority: number): boolean {

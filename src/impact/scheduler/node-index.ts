@@ -36,6 +36,10 @@ export class NodeIndex {
     })
   }
 
+  filterAll(filters: readonly NodeFilter[]): NodeList {
+    return filters.reduce((nodes, filter) => this.filter(nodes, filter), this.all)
+  }
+
   group(nodes: NodeList, label: string): NodesByDomain {
     const results = getOrCreate(this.#grouped, nodes, () => new Map())
     return getOrCreate(results, label, () =>

@@ -1,7 +1,6 @@
 // The scheduler's filter InterPodAffinity. Unlike topology spread, it counts terminating pods.
 
 import type { Pod } from '../../client/kubernetes-pod.js'
-import type { CountQuery } from './pod-counts.js'
 import type { Scenario } from './scenario.js'
 import type { TopologyRule } from './topology-rule.js'
 
@@ -41,23 +40,8 @@ export const listAffinityRules = (scenario: Scenario, pod: Pod): TopologyRule[] 
 export const listAntiAffinityRules = (scenario: Scenario, pod: Pod): TopologyRule[] => {
   const { terms } = scenario.snapshot
 
-  const avoidedPods = terms.listAntiAffinity(pod).map(
-    ({ key, topologyKey, pods }): CountQuery => ({
-      key: `selected by ${key}`,
-      topologyKey,
-      buckets: pods.buckets,
-      includes: (binding) => pods.matches(binding.pod),
-    }),
-  )
-
-  const avoidingPods = terms.listAntiAffinityAgainst(pod).map(
-    (term): CountQuery => ({
-      key: `owners of ${term.key}`,
-      topologyKey: term.topologyKey,
-      buckets: [term.owners],
-      includes: (binding) => terms.listAntiAffinity(binding.pod).includes(term),
-    }),
-  )
+  const avoidedPods = terms.listAntiAffinity(pod).map((term) => term.selectedPodsQuery)
+  const avoidingPods = terms.listAntiAffinityAgainst(pod).map((term) => term.ownersQuery)
 
   return [...avoidedPods, ...avoidingPods]
     .map((query) => scenario.countPods(query))

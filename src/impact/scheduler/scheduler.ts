@@ -5,14 +5,14 @@
 import { getOrCreate } from '../../base/get-or-create.js'
 import type { Node } from '../../client/kubernetes-node.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
-import { type Demand, getDemand } from './capacity.js'
-import type { NodeFilter } from './node-filters.js'
+import type { Demand } from './capacity.js'
 import type { NodeList } from './node-index.js'
 import type { Obstacle } from './obstacle.js'
 import { listAffinityRules, listAntiAffinityRules } from './pod-affinity.js'
+import { getPodProfile, type PodProfile } from './pod-profile.js'
 import type { Scenario } from './scenario.js'
 import type { TopologyRule } from './topology-rule.js'
-import { listSpreadRules } from './topology-spread.js'
+import { createSpreadRule } from './topology-spread.js'
 
 /**
  * `first-fit` packs the nodes, which leaves the fewest pods without room. `least-allocated` spreads
@@ -24,12 +24,6 @@ export interface Fit {
   node: Node
   /** Whether pods of a lower priority have to make room. */
   preempts: boolean
-}
-
-interface Requirements {
-  filters: readonly NodeFilter[]
-  demand: Demand
-  rules: readonly TopologyRule[]
 }
 
 /** Like kube-scheduler in a large cluster, `least-allocated` compares only some of the nodes. */
@@ -51,20 +45,19 @@ export class Scheduler {
 
   /** Finds a remaining node for the pod, with preemption only if necessary. Reserves nothing. */
   findFit(pod: Pod): Fit | undefined {
-    const requirements = this.#getRequirements(pod, false)
-    const nodeWithRoom = this.#search(requirements)
+    const { nodes, demand, demandWithPreemption, rules } = this.#getRequirements(pod)
+    const nodeWithRoom = this.#search(nodes, demand, rules)
     if (nodeWithRoom) return { node: nodeWithRoom, preempts: false }
+    if (demandWithPreemption.preemptsBelow <= this.scenario.snapshot.lowestPriority)
+      return undefined
 
-    const demand = getDemand(pod, true)
-    if (demand.preemptsBelow <= this.scenario.snapshot.lowestPriority) return undefined
-
-    const node = this.#search({ ...requirements, demand })
+    const node = this.#search(nodes, demandWithPreemption, rules)
     return node && { node, preempts: true }
   }
 
   /** Returns a function that tells why the pod does not fit on a node, even with preemption. */
   createNodeCheck(pod: Pod): (node: Node) => Obstacle | undefined {
-    const { filters, demand, rules } = this.#getRequirements(pod, true)
+    const { filters, demandWithPreemption: demand, rules } = this.#getRequirements(pod)
 
     return (node) =>
       filters.map((filter) => filter.findObstacle(node)).find(Boolean) ??
@@ -75,7 +68,7 @@ export class Scheduler {
   /** For a pod that fits nowhere, the obstacle of the nodes that come closest. */
   explain(pod: Pod): Obstacle {
     const { scenario } = this
-    const { filters, demand, rules } = this.#getRequirements(pod, true)
+    const { filters, demandWithPreemption: demand, rules } = this.#getRequirements(pod)
 
     let nodes = scenario.snapshot.nodes.all
     for (const filter of filters) {
@@ -93,25 +86,19 @@ export class Scheduler {
     return this.#summarize(nodes, (node) => scenario.getCapacity(node).findObstacle(demand))
   }
 
-  #getRequirements(pod: Pod, mayPreempt: boolean): Requirements {
+  #getRequirements(pod: Pod): PodProfile & { rules: TopologyRule[] } {
     const { scenario } = this
+    const profile = getPodProfile(scenario.snapshot, pod)
     const rules = [
-      ...listAntiAffinityRules(scenario, pod),
+      ...listAntiAffinityRules(scenario, profile.example),
       ...listAffinityRules(scenario, pod),
-      ...listSpreadRules(scenario, pod),
+      ...profile.spreads.map((spread) => createSpreadRule(scenario, pod, spread)),
     ]
 
-    return {
-      filters: scenario.snapshot.listFilters(pod),
-      demand: getDemand(pod, mayPreempt),
-      rules,
-    }
+    return { ...profile, rules }
   }
 
-  #search({ filters, demand, rules }: Requirements): Node | undefined {
-    const index = this.scenario.snapshot.nodes
-    const nodes = filters.reduce((accepted, filter) => index.filter(accepted, filter), index.all)
-
+  #search(nodes: NodeList, demand: Demand, rules: readonly TopologyRule[]): Node | undefined {
     for (const candidates of this.#listAdmittedDomains(nodes, demand, rules)) {
       const node = this.#searchNodes(candidates, demand, rules)
       if (node) return node

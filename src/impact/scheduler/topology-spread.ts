@@ -11,9 +11,21 @@ import {
   type NodeFilter,
 } from './node-filters.js'
 import type { NodeList } from './node-index.js'
-import type { PodCounts } from './pod-counts.js'
+import type { CountQuery, PodCounts } from './pod-counts.js'
+import type { PodQuery } from './pod-index.js'
 import type { Scenario } from './scenario.js'
+import type { Snapshot } from './snapshot.js'
 import type { TopologyRule } from './topology-rule.js'
+
+/** What a constraint of a pod means in a snapshot. */
+export interface ResolvedSpread {
+  constraint: TopologySpreadConstraint
+  pods: PodQuery
+  selectsItself: boolean
+  /** The nodes that form the domains. */
+  nodes: NodeList
+  countQuery: CountQuery
+}
 
 const createLabelFilter = ({ topologyKey }: TopologySpreadConstraint): NodeFilter => ({
   key: `has ${topologyKey}`,
@@ -49,12 +61,55 @@ const getSelector = (
   return { ...labelSelector, matchExpressions }
 }
 
+const resolve = (
+  snapshot: Snapshot,
+  pod: Pod,
+  constraint: TopologySpreadConstraint,
+  filters: readonly NodeFilter[],
+): ResolvedSpread => {
+  const { topologyKey } = constraint
+
+  // The scheduler counts no pods for a selector that is missing or empty.
+  const selector = getSelector(pod, constraint) ?? {}
+  const namespaces = isEmptySelector(selector) ? [] : [pod.metadata.namespace ?? '']
+  const pods = snapshot.pods.select(selector, namespaces)
+
+  const countQuery: CountQuery = {
+    key: ['spread', topologyKey, pods.key, ...filters.map(({ key }) => key)].join(),
+    topologyKey,
+    buckets: pods.buckets,
+    includes: (binding) =>
+      !binding.isTerminating &&
+      pods.matches(binding.pod) &&
+      filters.every((filter) => filter.findObstacle(binding.node) === undefined),
+  }
+
+  const nodes = snapshot.nodes.filterAll(filters)
+  return { constraint, pods, selectsItself: pods.matches(pod), nodes, countQuery }
+}
+
+export const resolveSpreadConstraints = (snapshot: Snapshot, pod: Pod): ResolvedSpread[] => {
+  const constraints = (pod.spec?.topologySpreadConstraints ?? []).filter(
+    ({ whenUnsatisfiable }) => whenUnsatisfiable === 'DoNotSchedule',
+  )
+
+  return constraints.map((constraint) =>
+    resolve(snapshot, pod, constraint, listDomainFilters(pod, constraint, constraints)),
+  )
+}
+
+const withoutLostNodes = (query: CountQuery): CountQuery => ({
+  ...query,
+  key: `${query.key} on remaining nodes`,
+  includes: (binding) => !binding.isOnLostNode && query.includes(binding),
+})
+
 /** The fewest pods in any domain (Kubernetes: global minimum). */
 const getMinimum = (
   scenario: Scenario,
   counts: PodCounts,
-  { nodes, omitsLostNodes }: { nodes: NodeList; omitsLostNodes: boolean },
-  { topologyKey, minDomains = 1 }: TopologySpreadConstraint,
+  { nodes, constraint: { topologyKey, minDomains = 1 } }: ResolvedSpread,
+  omitsLostNodes: boolean,
 ): number => {
   const domains = scenario.snapshot.nodes.group(nodes, topologyKey)
   const omitted = omitsLostNodes ? scenario.listLostDomains(nodes, topologyKey) : new Set<string>()
@@ -71,65 +126,29 @@ const getMinimum = (
   return minimum
 }
 
-const createRule = (
+export const createSpreadRule = (
   scenario: Scenario,
   pod: Pod,
-  constraint: TopologySpreadConstraint,
-  filters: readonly NodeFilter[],
+  spread: ResolvedSpread,
 ): TopologyRule => {
-  const { snapshot } = scenario
+  const { constraint, pods, selectsItself, countQuery } = spread
   const { topologyKey, maxSkew, nodeTaintsPolicy } = constraint
 
-  // The scheduler counts no pods for a selector that is missing or empty.
-  const selector = getSelector(pod, constraint) ?? {}
-  const namespaces = isEmptySelector(selector) ? [] : [pod.metadata.namespace ?? '']
-  const query = snapshot.pods.select(selector, namespaces)
-
-  const nodes = filters.reduce(
-    (accepted, filter) => snapshot.nodes.filter(accepted, filter),
-    snapshot.nodes.all,
-  )
   const omitsLostNodes =
     nodeTaintsPolicy === 'Honor' && findUntoleratedTaint(pod, scenario.taints) !== undefined
-
-  const counts = scenario.countPods({
-    key: [
-      'spread',
-      topologyKey,
-      query.key,
-      omitsLostNodes,
-      ...filters.map(({ key }) => key),
-    ].join(),
-    topologyKey,
-    buckets: query.buckets,
-    includes: (binding) =>
-      !binding.isTerminating &&
-      !(binding.isOnLostNode && omitsLostNodes) &&
-      query.matches(binding.pod) &&
-      filters.every((filter) => filter.findObstacle(binding.node) === undefined),
-  })
+  const counts = scenario.countPods(omitsLostNodes ? withoutLostNodes(countQuery) : countQuery)
 
   // A drain evicts one pod after another. Each of the others may raise the minimum by one, on its
   // old node or on a new one.
-  const undecided = [...scenario.undecidedPods].filter((other) => other !== pod)
-  const minimum =
-    getMinimum(scenario, counts, { nodes, omitsLostNodes }, constraint) +
-    undecided.filter(query.matches).length
+  const undecided = [...scenario.undecidedPods].filter(
+    (other) => other !== pod && pods.matches(other),
+  )
+  const minimum = getMinimum(scenario, counts, spread, omitsLostNodes) + undecided.length
 
-  const limit = minimum + maxSkew - Number(query.matches(pod))
+  const limit = minimum + maxSkew - Number(selectsItself)
   return {
     obstacle: { reason: 'topology-spread', message: `topology spread over ${topologyKey}` },
     counts,
     admits: (domain, victims) => domain !== undefined && counts.get(domain) - victims <= limit,
   }
-}
-
-export const listSpreadRules = (scenario: Scenario, pod: Pod): TopologyRule[] => {
-  const constraints = (pod.spec?.topologySpreadConstraints ?? []).filter(
-    ({ whenUnsatisfiable }) => whenUnsatisfiable === 'DoNotSchedule',
-  )
-
-  return constraints.map((constraint) =>
-    createRule(scenario, pod, constraint, listDomainFilters(pod, constraint, constraints)),
-  )
 }
