@@ -25,6 +25,7 @@ import { reportWaits } from './run/report-waits.js'
 
 export type { Diagnosis } from './doctor/diagnose.js'
 export type { Finding } from './doctor/finding.js'
+export type { ImpactAssessment } from './doctor/impact.js'
 export type { CheckResult, Verdict } from './model/check.js'
 export type { BalancerKind, Cluster, MachineSpec, Role } from './model/cluster.js'
 export type { Emit, Event, EventBody } from './model/event.js'

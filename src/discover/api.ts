@@ -5,29 +5,10 @@ import { X509Certificate } from 'node:crypto'
 import { basename } from 'node:path/posix'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
-import type { Endpoint } from '../client/connection.js'
-import { HttpClient, type HttpRequest, type HttpResponse } from '../client/http.js'
 import { ApiError, parseJsonResponse } from '../client/kubernetes-error.js'
-import { listObjects } from '../client/kubernetes-list.js'
 import type { DiscoveredApi, DiscoveredObject, Discovery } from '../model/discovery.js'
+import { ApiClient, type ApiTarget } from './api-client.js'
 import { parseDiscoveredCertificates } from './certificates.js'
-
-class TokenClient extends HttpClient {
-  constructor(
-    target: Endpoint,
-    private readonly token: string | undefined,
-  ) {
-    super(target, 10_000)
-  }
-
-  override request(request: HttpRequest): Promise<HttpResponse> {
-    return super.request(
-      this.token
-        ? { ...request, headers: { ...request.headers, authorization: `Bearer ${this.token}` } }
-        : request,
-    )
-  }
-}
 
 const kubeSystem = 'namespaces/kube-system'
 
@@ -71,10 +52,10 @@ const toEndpointSlice = ({ metadata, subsets }: DiscoveredObject): DiscoveredObj
  */
 export const discoverApi = async (
   server: string,
-  { token, ...target }: Endpoint & { token?: string | undefined },
+  target: ApiTarget,
   signal?: AbortSignal,
 ): Promise<{ api: DiscoveredApi } & Pick<Discovery, 'unexamined'>> => {
-  const http = new TokenClient(target, token)
+  const http = new ApiClient(target)
   const requestOptions = signal ? { signal } : {}
   const failuresByReason = new Map<string, string[]>()
   const get = async (path: string): Promise<DiscoveredObject> =>
@@ -85,9 +66,7 @@ export const discoverApi = async (
     )
 
   const list = async (path: string): Promise<DiscoveredObject[]> =>
-    (await listObjects<DiscoveredObject>(http, path, requestOptions)).items.map(
-      withoutManagedFields,
-    )
+    (await http.list<DiscoveredObject>(path, requestOptions)).items.map(withoutManagedFields)
 
   // Resolves to undefined on failure, and records the reason unless the object does not exist.
   const tryRead = <T>(resourceName: string, request: Promise<T>): Promise<T | undefined> =>

@@ -167,6 +167,7 @@ class ClusterSearch {
       hosts: this.#hosts,
       getMachine,
       dial: createHostDialer(this.#hosts.map(getMachine)),
+      apiTarget: this.#api.target,
       signal: this.request.signal,
     }
   }
@@ -345,7 +346,10 @@ class ClusterSearch {
 }
 
 /**
- * Like `discoverCluster`, and gives `callback` the result while the SSH connections are still open.
+ * Finds and reads all machines of a cluster over SSH, and its API and etcd, from any of its hosts.
+ * Gives `callback` the result while the SSH connections are still open. Changes nothing. A machine
+ * whose login fails is in `unreached`. Throws the problem of the first host only if none of the
+ * named ones can be read.
  */
 export const withDiscovery = async <T>(
   request: DiscoveryRequest,
@@ -359,11 +363,3 @@ export const withDiscovery = async <T>(
     await logins.close()
   }
 }
-
-/**
- * Finds and reads all machines of a cluster over SSH, and its API and etcd, from any of its hosts.
- * Changes nothing. A machine whose login fails is in `unreached`. Throws the problem of the first
- * host only if none of the named ones can be read.
- */
-export const discoverCluster = (request: DiscoveryRequest): Promise<Discovery> =>
-  withDiscovery(request, async (discovery) => discovery)

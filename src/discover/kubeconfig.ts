@@ -19,6 +19,7 @@ import { dialDirectly } from '../machine/dial.js'
 import type { DiscoveredApi, DiscoveredHost, Discovery } from '../model/discovery.js'
 import { problemError } from '../model/problem.js'
 import { discoverApi } from './api.js'
+import type { ApiTarget } from './api-client.js'
 import { type ExecConfig, runCredentialPlugin } from './credential-plugin.js'
 import { discoverEndpoint } from './endpoint.js'
 
@@ -29,12 +30,12 @@ const chooseProxy = (cluster: KubeconfigFields, url: URL, host: string): URL | u
   return isLocal ? undefined : findConnectProxy(url, process.env)
 }
 
-/** Authenticates as kubectl would, and reads the API. In the errors, "it" is the kubeconfig. */
-const queryWithKubeconfig = async (
+/** Gets the server and credentials as kubectl would. In the errors, "it" is the kubeconfig. */
+const loadKubeconfig = async (
   path: string,
   context: string | undefined,
   signal?: AbortSignal,
-): ReturnType<typeof discoverApi> => {
+): Promise<{ origin: string; apiTarget: ApiTarget }> => {
   const directory = dirname(resolve(path))
   const { cluster, user } = parseKubeconfigContext(await readFile(path, 'utf8'), context)
 
@@ -89,11 +90,8 @@ const queryWithKubeconfig = async (
 
   const dial = proxy ? dialThroughProxy(proxy, dialDirectly, systemCAs) : dialDirectly
   // Like kubectl, it sends no credentials without TLS.
-  return discoverApi(
-    url.origin,
-    { ...server, dial, ...(url.protocol === 'https:' ? tlsOptions : {}) },
-    signal,
-  )
+  const apiTarget = { ...server, dial, ...(url.protocol === 'https:' ? tlsOptions : {}) }
+  return { origin: url.origin, apiTarget }
 }
 
 /** Rebuilds static pod manifests from their mirror pods, so that the manifest rules apply. */
@@ -114,18 +112,23 @@ const reconstructManifests = (api: DiscoveredApi): DiscoveredHost[] => {
   }))
 }
 
-/** Reads a cluster through its API alone. Throws kubeconfig-not-usable. */
+/**
+ * Reads a cluster through its API alone. `apiTarget` serves further requests, without running a
+ * credential plugin again. Throws kubeconfig-not-usable.
+ */
 export const discoverKubeconfig = async (
   path: string,
-  { context, signal }: { context?: string | undefined; signal?: AbortSignal } = {},
-): Promise<Discovery> => {
-  const { api, unexamined } = await queryWithKubeconfig(path, context, signal).catch(
-    (cause: unknown) => {
-      signal?.throwIfAborted()
-      throw problemError('kubeconfig-not-usable', { path, reason: describeError(cause) }, { cause })
-    },
-  )
-  const endpoint = discoverEndpoint({ hosts: [], api })
+  { context, signal }: { context?: string | undefined; signal?: AbortSignal | undefined } = {},
+): Promise<{ discovery: Discovery; apiTarget: ApiTarget }> => {
+  const throwNotUsable = (cause: unknown): never => {
+    signal?.throwIfAborted()
+    throw problemError('kubeconfig-not-usable', { path, reason: describeError(cause) }, { cause })
+  }
 
-  return { hosts: reconstructManifests(api), api, ...(endpoint ? { endpoint } : {}), unexamined }
+  const { origin, apiTarget } = await loadKubeconfig(path, context, signal).catch(throwNotUsable)
+  const { api, unexamined } = await discoverApi(origin, apiTarget, signal).catch(throwNotUsable)
+
+  const hosts = reconstructManifests(api)
+  const endpoint = discoverEndpoint({ hosts: [], api })
+  return { discovery: { hosts, api, ...(endpoint ? { endpoint } : {}), unexamined }, apiTarget }
 }

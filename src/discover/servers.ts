@@ -16,6 +16,7 @@ import {
 } from '../model/discovery.js'
 import { observeEtcd } from '../observe/etcd-facts.js'
 import { discoverApi } from './api.js'
+import type { ApiTarget } from './api-client.js'
 import {
   listHostKubeconfigs,
   readHostApiCredentials,
@@ -28,6 +29,8 @@ export interface DiscoveryAccess {
   hosts: ReachedHost[]
   getMachine: (host: ReachedHost) => Machine
   dial: Dial
+  /** The API server that responded to the credentials of a host, if one did. */
+  apiTarget?: ApiTarget | undefined
   signal?: AbortSignal | undefined
 }
 
@@ -35,7 +38,10 @@ export interface DiscoveryAccess {
 const maxAttempts = 3
 
 /** `rank` is the privilege rank of the kubeconfig that worked (credentials.ts). */
-export type ApiQueryResult = Pick<Discovery, 'api' | 'unexamined'> & { rank: number }
+export interface ApiQueryResult extends Pick<Discovery, 'api' | 'unexamined'> {
+  rank: number
+  target?: ApiTarget
+}
 
 /**
  * Uses the most privileged kubeconfig, and an API server itself rather than the endpoint,
@@ -69,7 +75,7 @@ export const queryApi = async ({
         // Every API server has this name in its certificate, because pods use it.
         const target = { host: address, port, serverName: 'kubernetes', dial, ...credentials }
         const result = await discoverApi(`https://${address}:${port}`, target, signal)
-        return { ...result, rank }
+        return { ...result, rank, target }
       } catch (error) {
         signal?.throwIfAborted()
         failures.push(error)

@@ -11,6 +11,7 @@ import { unpackEmbeddedFiles, withOuterPaths } from './embedded/unpack.js'
 import { createDoubtFinder } from './evidence.js'
 import { type Finding, getLongestOutageMs, getSeverity, type Mistake } from './finding.js'
 import { getSourceLines } from './formats/setting.js'
+import type { ImpactAssessment } from './impact.js'
 import { escapeUnprintable } from './printable.js'
 import { createRedaction, type Redaction } from './secrets.js'
 import { matchesIgnorePattern, parseIgnoreComments } from './silence.js'
@@ -33,6 +34,8 @@ export interface Diagnosis {
   unexamined: Unexamined[]
   /** How many other files the given directories have. Absent if there are none. */
   unrelated?: number
+  /** What goes down if a node or a zone fails. Present for a live cluster. */
+  impact?: ImpactAssessment
 }
 
 export interface EvaluatedMistake {

@@ -154,6 +154,39 @@ export interface Drift extends Freshness {
   first: { title: string; machine?: string; reason?: string }[]
 }
 
+/** A workload, Service or cluster function that a failure would affect. All fields are text. */
+export interface PredictedLoss {
+  /** For example "Deployment shop/web". */
+  subject: string
+  effect: string
+  /** Whether and when it returns: "needs fencing". */
+  outcome: string
+  cause: string
+  /** The change that helps. */
+  hint?: string
+}
+
+export interface WatchedFailureDomain {
+  type: 'node' | 'zone'
+  name: string
+  /** As `ImpactSeverity` in src/impact/report.ts. */
+  severity: 'cluster' | 'outage' | 'interruption' | 'degraded' | 'none'
+  summary: string
+  /** The worst ones. */
+  losses: PredictedLoss[]
+  omittedLosses: number
+}
+
+/** What would go down with each node and zone. */
+export interface WatchedImpact extends Freshness {
+  /** The worst first. Empty if there has been no prediction yet. */
+  domains: WatchedFailureDomain[]
+  /** What the prediction assumes or cannot know. */
+  notes: string[]
+  /** What the last attempt could not read, and why. */
+  unread: string[]
+}
+
 /**
  * What a watcher knows about a cluster, as plain data. A part that is absent is unknown. A part
  * that is not `isCurrent` is stale.
@@ -178,6 +211,8 @@ export interface Snapshot {
   checks?: Freshness & { items: WatchedCheck[] }
   due?: Freshness & { items: DueItem[] }
   drift?: Drift
+  /** Only for the dashboard. */
+  impact?: WatchedImpact
   /** Errors that keep the watcher itself from polling, such as an invalid cluster file. */
   troubles: string[]
 }

@@ -161,6 +161,7 @@ const companionFlags: Record<string, readonly string[]> = {
   'doctor --fail-on': ['lb.cfg'],
   'doctor --output': ['x'],
   'doctor --context': ['--kubeconfig', 'x'],
+  'doctor --topology-key': ['--kubeconfig', 'x'],
   'doctor --identity': ['--ssh', 'x'],
   'doctor --known-hosts': ['--ssh', 'x'],
   'doctor --jump': ['--ssh', 'x'],

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { loaders } from '../../src/cli/load.js'
 import type { Operations } from '../../src/cli/operations.js'
 import { type CliHost, runCli } from '../../src/cli/run.js'
@@ -100,12 +101,17 @@ export const cli = async (
 ) => {
   const out = recorder()
   const err = recorder()
+
+  // As in src/cli/signals.ts.
+  const { signal } = new AbortController()
+  setMaxListeners(0, signal)
+
   const status = await runCli(argv, {
     out,
     err,
     env: {},
     cwd: '/',
-    signal: new AbortController().signal,
+    signal,
     nowMs: Date.now,
     load: { ...loaders, operations: async () => sampleOperations(options.operations) },
     ...options.host,

@@ -132,11 +132,12 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     await vi.waitFor(() => server.client.create(policy), { timeout: 60_000, interval: 200 })
     await expect
       .poll(() => discoverKubeconfig(writeKubeconfig({ token: 'admin-token' })))
-      .toMatchObject({ api: { pluginPolicies: [policy] }, unexamined: [] })
+      .toMatchObject({ discovery: { api: { pluginPolicies: [policy] }, unexamined: [] } })
   })
 
   it('names what a login may not read', async () => {
-    const { api, unexamined } = await discoverKubeconfig(writeKubeconfig({ token: 'guest-token' }))
+    const { discovery } = await discoverKubeconfig(writeKubeconfig({ token: 'guest-token' }))
+    const { api, unexamined } = discovery
 
     expect(api.nodes).toBeUndefined()
     expect(unexamined).toEqual([

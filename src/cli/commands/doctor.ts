@@ -17,6 +17,11 @@ const findUsageError = (input: CommandInput): string | undefined => {
   }
   if (flags.diff && flags.output === 'sarif') return '--diff cannot be printed as SARIF'
   if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
+  if (flags.topologyKey !== undefined) {
+    if (!flags.ssh && !flags.kubeconfig) return '--topology-key needs --kubeconfig or --ssh'
+    if (flags.output === 'sarif') return '--topology-key has no effect on SARIF'
+    if (flags.topologyKey === '') return '--topology-key needs the key of a node label'
+  }
   if (!flags.ssh && Object.keys(parseLoginFlags(input)).length > 0) {
     return '--identity, --known-hosts and --jump need --ssh'
   }
@@ -28,7 +33,8 @@ export const doctor = defineCommand({
   path: 'doctor',
   summary: 'Find what makes any cluster highly available in name only',
   about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs, also in templates, scripts, ConfigMaps and Markdown. With a directory for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, inspects a live cluster and changes nothing on it.
-Each finding has its consequence and the corrected lines. It is an error if a component cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
+Each finding has its consequence and the corrected lines. It is an error if a component cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.
+For a live cluster, it also predicts which workloads and Services go down if a node or a zone fails, and whether they return. That never changes the exit status.`,
   arguments: [
     {
       name: 'path',
@@ -45,6 +51,10 @@ Each finding has its consequence and the corrected lines. It is an error if a co
     { flags: '--kubeconfig <file>', about: 'Inspect a live cluster through its API' },
     { flags: '--context <name>', about: 'Context of that kubeconfig; by default the current one' },
     ...loginFlags,
+    {
+      flags: '--topology-key <label>',
+      about: 'Predict the failure of all nodes with the same value of this label, such as a rack',
+    },
     {
       flags: '--ignore <rule>',
       about: 'Silence RULE or COMPONENT/*; with @HOST or @FILE only there. Can be repeated',
@@ -79,6 +89,10 @@ Each finding has its consequence and the corrected lines. It is an error if a co
       comment: 'a live cluster, with all its machines',
     },
     { run: 'quorate doctor --kubeconfig admin.conf', comment: 'what the API alone shows' },
+    {
+      run: 'quorate doctor --kubeconfig admin.conf --topology-key example.com/hypervisor',
+      comment: 'what goes down with each hypervisor',
+    },
     { run: 'quorate doctor . --diff', comment: 'a patch for a repository' },
     {
       run: 'quorate doctor . --ignore etcd/quorum --fail-on warning -o sarif',
@@ -108,7 +122,8 @@ Each finding has its consequence and the corrected lines. It is an error if a co
     ])
     const ignore = [input.flags.ignore ?? []].flat().flatMap((value) => String(value).split(','))
 
-    const { kubeconfig, context: kubeContext } = input.flags as Record<string, string | undefined>
+    const textFlags = input.flags as Record<string, string | undefined>
+    const { kubeconfig, context: kubeContext, topologyKey } = textFlags
     const sources = input.flags.ssh
       ? { paths: [], hosts: input.args, ...parseLoginFlags(input) }
       : { paths: input.args }
@@ -120,6 +135,9 @@ Each finding has its consequence and the corrected lines. It is an error if a co
       ...options,
       kubeconfig,
       context: kubeContext,
+      // SARIF has only findings.
+      impact: output !== 'sarif',
+      topologyKey,
       cwd: context.cwd,
       signal: context.signal,
     })

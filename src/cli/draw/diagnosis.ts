@@ -1,5 +1,5 @@
 // Renders the output of `quorate doctor`: each finding (a misconfiguration, with its effect and
-// fix), the inputs that could not be inspected, and a summary.
+// fix), what goes down with a node or zone, the inputs that could not be inspected, and a summary.
 
 import type { Diagnosis } from '../../doctor/diagnose.js'
 import type { Finding } from '../../doctor/finding.js'
@@ -9,6 +9,7 @@ import { plural } from '../../drill/report/format.js'
 import { shellQuote } from '../../machine/process.js'
 import { wrapLines } from '../help.js'
 import { type Palette, truncateTo } from '../style.js'
+import { formatImpactVerdict, renderImpact } from './impact.js'
 
 const formatLocation = ({ host, at }: Pick<Finding, 'host' | 'at'>): string =>
   at ? `${formatSourceName({ host, path: at.file })}:${at.line}` : (host ?? '')
@@ -101,7 +102,7 @@ const renderUnexamined = (
 }
 
 const renderSummary = (
-  { findings, silenced, examined, unexamined, unrelated, isLive }: Diagnosis,
+  { findings, silenced, examined, unexamined, unrelated, isLive, impact }: Diagnosis,
   palette: Palette,
   columns: number,
 ): string[] => {
@@ -126,16 +127,18 @@ const renderSummary = (
     ...(unrelated ? [plural(unrelated, 'unrelated file')] : []),
   ]
 
+  const sentences = [
+    `${[verdict + scope, ...remarks].join('; ')}.`,
+    ...(impact ? [formatImpactVerdict(impact)] : []),
+  ]
+
   return [
-    ...wrapLines(`${[verdict + scope, ...remarks].join('; ')}.`, columns).map(palette.bold),
+    ...sentences.flatMap((sentence) => wrapLines(sentence, columns)).map(palette.bold),
     ...(findings[0] ? [`${palette.dim('more:')} quorate explain ${findings[0].rule}`] : []),
   ]
 }
 
-/**
- * Renders the result of `quorate doctor`. With `showAll`, the list of skipped inputs is not
- * truncated.
- */
+/** Renders the result of `quorate doctor`. With `showAll`, no list is truncated. */
 export const renderDiagnosis = (
   diagnosis: Diagnosis,
   palette: Palette,
@@ -145,6 +148,7 @@ export const renderDiagnosis = (
   [
     ...renderUnexamined(diagnosis, true, palette, showAll),
     ...groupFindings(diagnosis.findings).flatMap((group) => renderFinding(group, palette, columns)),
+    ...(diagnosis.impact ? renderImpact(diagnosis.impact, palette, columns, showAll) : []),
     ...renderUnexamined(diagnosis, false, palette, showAll),
     ...renderSummary(diagnosis, palette, columns),
   ]

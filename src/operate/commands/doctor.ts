@@ -1,10 +1,10 @@
 // `quorate doctor` finds misconfigurations in local configuration files, or in a running cluster
 // that it reads over SSH or the Kubernetes API.
 
-import { resolve } from 'node:path'
 import type { CommonLogin } from '../../discover/logins.js'
 import { findRules } from '../../doctor/analyzers.js'
 import { analyzeDiscovery, type Diagnosis } from '../../doctor/diagnose.js'
+import type { ImpactAssessment } from '../../doctor/impact.js'
 import type { Patch } from '../../doctor/patch/patch.js'
 import { readPaths } from '../../doctor/read-paths.js'
 import type { Discovery } from '../../model/discovery.js'
@@ -29,6 +29,10 @@ export interface DoctorRequest extends CommonLogin {
    * recognise them.
    */
   apiBackends?: readonly string[]
+  /** Whether to predict what goes down if a node or zone of a live cluster fails. Default: true. */
+  impact?: boolean
+  /** A node label. Its values replace nodes and zones as the failure domains of `impact`. */
+  topologyKey?: string | undefined
   /** Adds a patch for the files in `paths` to the result. */
   diff?: boolean
   /** Base of relative paths. Default: the working directory of the process. */
@@ -36,42 +40,17 @@ export interface DoctorRequest extends CommonLogin {
   signal?: AbortSignal
 }
 
-const discoverThroughApi = async (
-  kubeconfigPath: string,
-  context: string | undefined,
-  signal: AbortSignal | undefined,
-): Promise<Discovery> => {
-  const { discoverKubeconfig } = await import('../../discover/kubeconfig.js')
-  return discoverKubeconfig(kubeconfigPath, { context, ...(signal ? { signal } : {}) })
-}
-
-/** Reads hosts, the API or local files. The code for live clusters is loaded on demand. */
-const discover = async ({
-  paths,
-  hosts = [],
-  kubeconfig,
-  context,
-  cwd = process.cwd(),
-  ...options
-}: DoctorRequest): Promise<Discovery> => {
-  const { signal } = options
-  const apiDiscovery =
-    kubeconfig === undefined
-      ? undefined
-      : await discoverThroughApi(resolve(cwd, kubeconfig), context, signal)
-
-  if (hosts.length > 0) {
-    const { discoverCluster } = await import('../../discover/cluster.js')
-    return discoverCluster({ ...options, hosts, ...(apiDiscovery ? { apiDiscovery } : {}) })
+/** The code for live clusters is loaded on demand, so that inspecting files starts fast. */
+const discover = async (
+  request: DoctorRequest,
+): Promise<{ discovery: Discovery; impact?: ImpactAssessment | undefined }> => {
+  const { paths, hosts = [], kubeconfig, cwd = process.cwd(), signal } = request
+  if (hosts.length === 0 && kubeconfig === undefined) {
+    return { discovery: await readPaths(paths, cwd, signal) }
   }
 
-  if (!apiDiscovery) return readPaths(paths, cwd, signal)
-
-  const skippedHosts = {
-    what: 'the hosts',
-    reason: 'load balancers, kubelets and keys need --ssh USER@HOST',
-  }
-  return { ...apiDiscovery, unexamined: [...apiDiscovery.unexamined, skippedHosts] }
+  const { readLiveCluster } = await import('./doctor-live.js')
+  return readLiveCluster(request)
 }
 
 /** Reads configuration and applies the rules. Needs no cluster file, state directory or bundle. */
@@ -79,10 +58,11 @@ export const doctor = async (request: DoctorRequest): Promise<Diagnosis & { patc
   // Throws for an unknown rule before anything is read.
   for (const pattern of request.ignore ?? []) findRules(pattern.split('@')[0] ?? '')
 
-  const discovery = await discover(request)
+  const { discovery, impact } = await discover(request)
   const result = analyzeDiscovery(discovery, request.ignore, request.apiBackends)
-  if (!request.diff || request.hosts?.length) return result.diagnosis
+  const diagnosis = { ...result.diagnosis, ...(impact ? { impact } : {}) }
+  if (!request.diff || request.hosts?.length) return diagnosis
 
   const { buildCorrectionPatch } = await import('../../doctor/patch/patch.js')
-  return { ...result.diagnosis, patch: buildCorrectionPatch(result, request.cwd ?? process.cwd()) }
+  return { ...diagnosis, patch: buildCorrectionPatch(result, request.cwd ?? process.cwd()) }
 }
