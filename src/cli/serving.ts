@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { Snapshot } from '../model/snapshot.js'
-import type { Watcher } from '../operate/watch/watch.js'
+import type { Watcher, WatchOptions } from '../operate/watch/watch.js'
 import type { Context } from './context.js'
 
 /**
@@ -10,11 +10,11 @@ import type { Context } from './context.js'
 export const watchAndServe = async (
   file: string | undefined,
   { signal, err, load }: Context,
-  { drift }: { drift: boolean },
+  options: Omit<WatchOptions, 'signal'>,
   start: (watcher: Watcher, stopSignal: AbortSignal) => Promise<{ close(): Promise<void> }>,
 ): Promise<number> => {
   const { watchCluster } = await load.watch()
-  const watcher = await watchCluster(file, { signal, drift })
+  const watcher = await watchCluster(file, { ...options, signal })
   const shutdown = new AbortController()
   let previous: readonly string[] = []
 

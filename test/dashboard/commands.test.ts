@@ -19,8 +19,8 @@ const startCommand = (argv: string[], env: Record<string, string> = {}) => {
   const stop = new AbortController()
   const watcher = { drift: undefined as boolean | undefined, closed: false }
 
-  const watchCluster = async (_: unknown, { drift }: WatchOptions) => {
-    watcher.drift = drift
+  const watchCluster = async (_: unknown, { drift, impact = false }: WatchOptions) => {
+    Object.assign(watcher, { drift, impact })
     const close = async () => void Object.assign(watcher, { closed: true })
     const current = () => ({ ...sampleSnapshot(), troubles: ['the file has an error'] })
     return { state: getStateDir('shop', 'hosts'), current, listen: () => () => {}, close }
@@ -64,7 +64,7 @@ describe.each(['exporter', 'dashboard'] as const)('quorate %s', (command) => {
     expect(err()).toContain('warning: the file has an error')
     expect(err()).not.toContain('browser')
     expect(await end()).toBe(130)
-    expect(watcher).toEqual({ drift: true, closed: true })
+    expect(watcher).toEqual({ drift: true, impact: command === 'dashboard', closed: true })
     await expect(query(address)).rejects.toThrow('ECONNREFUSED')
   })
 

@@ -6,7 +6,7 @@ export const dashboard = defineCommand({
   path: 'dashboard',
   summary: 'Open a live page of a cluster in the browser',
   about:
-    'Shows the topology with the virtual IP and the leaders, the checks, a running change or drill, earlier drill reports, and what is due soon. The page only reads. It listens on 127.0.0.1, and its address contains a secret that changes with every start.',
+    'Shows the topology with the virtual IP and the leaders, the checks, what goes down if a machine or a zone fails, a running change or drill, earlier drill reports, and what is due soon. The page only reads. It listens on 127.0.0.1, and its address contains a secret that changes with every start.',
   arguments: [fileArgument],
   flags: [
     { flags: '--no-open', about: 'Only print the address' },
@@ -49,7 +49,7 @@ export const dashboard = defineCommand({
     return watchAndServe(
       resolveClusterFile(input.args[0], context),
       context,
-      { drift: true },
+      { drift: true, impact: true },
       async (watcher, stopSignal) => {
         const { name } = watcher.current().cluster
         const { providerName } = watcher.state

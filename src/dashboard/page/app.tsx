@@ -6,6 +6,7 @@ import { Badge } from './components.js'
 import { type ConnectionState, connect } from './connection.js'
 import { summarizeHealth } from './health.js'
 import { Hero } from './hero.js'
+import { Impact } from './impact.js'
 import { Machines } from './machines.js'
 import { Drift, DueSoon, Latency, Leaders, Reports } from './sidebar.js'
 import { formatTimeOfDay } from './time.js'
@@ -63,6 +64,7 @@ const Page = ({ view, samples, ...clock }: ConnectionState): VNode => {
           <div class="wide">
             <Machines snapshot={snapshot} clock={clock} />
             <Checks snapshot={snapshot} clock={clock} />
+            <Impact snapshot={snapshot} clock={clock} />
           </div>
           <div class="side">
             {isRunning && activityCard}

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { plural } from '../../drill/report/format.js'
 import { drawMap } from '../../drill/report/html/map.js'
-import type { Snapshot } from '../../model/snapshot.js'
+import type { Snapshot, WatchedMachine } from '../../model/snapshot.js'
 import { Collapsible, useWidth } from './components.js'
 import {
   buildClusterDrawing,
@@ -9,11 +9,24 @@ import {
   getMachineVersion,
   listUnhealthyReasons,
 } from './tiles.js'
-import type { Clock } from './time.js'
+import { type Clock, isStale } from './time.js'
 
 interface Props {
   snapshot: Snapshot
   clock: Clock
+}
+
+const columnTitles = ['Machine', 'Address', 'Zone', 'Roles', 'Version', 'State', 'If it fails']
+
+const describeImpact = (
+  machine: WatchedMachine,
+  { snapshot: { impact }, clock }: Props,
+): string => {
+  if (impact === undefined || isStale(impact, clock)) return 'not known'
+
+  const domain = impact.domains.find(({ type, name }) => type === 'node' && name === machine.name)
+  if (domain) return domain.summary
+  return machine.node ? 'not known' : 'it runs no pods'
 }
 
 const MachineTable = ({ snapshot, clock }: Props): VNode => (
@@ -22,7 +35,7 @@ const MachineTable = ({ snapshot, clock }: Props): VNode => (
     <table>
       <thead>
         <tr>
-          {['Machine', 'Address', 'Zone', 'Roles', 'Version', 'State'].map((title) => (
+          {columnTitles.map((title) => (
             <th key={title}>{title}</th>
           ))}
         </tr>
@@ -45,6 +58,7 @@ const MachineTable = ({ snapshot, clock }: Props): VNode => (
                 ...listUnhealthyReasons(machine),
               ].join(', ')}
             </td>
+            <td>{describeImpact(machine, { snapshot, clock })}</td>
           </tr>
         ))}
       </tbody>

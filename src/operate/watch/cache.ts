@@ -9,6 +9,7 @@ import { evaluateWatchedChecks, toWatchedCheck } from './checks.js'
 import { listDueMaintenance, type MaintenanceRecords } from './due.js'
 import { type Facts, getFreshness } from './facts.js'
 import { HolderTracker } from './holders.js'
+import type { ImpactPoll } from './impact.js'
 import { buildWatchedLayers } from './layers.js'
 import { buildWatchedTopology } from './machines.js'
 
@@ -26,6 +27,8 @@ export interface WatchCache extends MaintenanceRecords {
   restore: readonly CheckResult[]
   /** The differences between the cluster and its file. */
   drift?: Drift | undefined
+  /** What would go down with each node and zone. */
+  impactPoll?: ImpactPoll
   /** The watcher's own errors, keyed by the action that failed. */
   troubles: Map<string, string>
 }
@@ -51,7 +54,7 @@ export const buildWatchSnapshot = (
   cache: WatchCache,
   nowMs: number,
 ): { snapshot: Snapshot; suspectParts: ReadonlySet<Part> } => {
-  const { cluster, facts, drift } = cache
+  const { cluster, facts, drift, impactPoll } = cache
   const { checks, suspectParts } = evaluateWatchedChecks(cluster, facts, nowMs)
   const virtualIp = cache.holders?.at(nowMs)
 
@@ -84,6 +87,7 @@ export const buildWatchSnapshot = (
         }
       : {}),
     ...(drift ? { drift } : {}),
+    ...(impactPoll ? { impact: impactPoll.impact } : {}),
     troubles: [...cache.troubles.values()],
   }
 

@@ -13,7 +13,7 @@ export interface Schedule {
 /**
  * Even in a cluster that changes all the time, a job runs at most ten times as often as at rest.
  */
-const getMinPauseMs = (everyMs: number): number => Math.max(1000, everyMs / 10)
+export const getMinPauseMs = (everyMs: number): number => Math.max(1000, everyMs / 10)
 
 /**
  * Runs each job at once and then repeatedly, until the signal aborts. A slow job delays no other

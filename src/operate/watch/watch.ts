@@ -16,6 +16,7 @@ import {
   type WatchCache,
 } from './cache.js'
 import { followHolders } from './follow-holders.js'
+import { createImpactJob, createPoolLister } from './impact.js'
 import { createDriftJob, createPollJobs, createRecordsJob, type JobContext } from './jobs.js'
 import { getModificationStamp, readRunningTarget } from './running-cluster.js'
 import { type Schedule, startSchedule } from './schedule.js'
@@ -25,6 +26,8 @@ export interface WatchOptions {
   signal: AbortSignal
   /** Whether to compare the cluster with its file from time to time. Default: true. */
   drift?: boolean
+  /** Whether to predict what goes down with each node and zone. Default: false. */
+  impact?: boolean
 }
 
 export interface Watcher {
@@ -203,6 +206,9 @@ class ClusterWatcher implements Watcher {
     jobs.push(createRecordsJob(context))
     if (!cluster.observed) {
       jobs.push(createDriftJob(context, this.file, this.options.drift !== false))
+    }
+    if (this.options.impact && session.connections) {
+      jobs.push(createImpactJob(context, createPoolLister(session.connections.anyServer)))
     }
     this.#cache = cache
 

@@ -6,7 +6,7 @@ import { serveDashboard } from '../../../src/dashboard/server/serve.js'
 import type { View } from '../../../src/model/view.js'
 import { packageFile } from '../../../src/package.js'
 import { listDrawnMachines, openPage, startBrowser } from './browser.js'
-import { sampleDrill, sampleReports, sampleSnapshot } from './views.js'
+import { sampleDrill, sampleImpact, sampleReports, sampleSnapshot } from './views.js'
 
 let browser: Browser
 
@@ -59,6 +59,49 @@ it('follows a failure, and the keyboard copies the hint', async () => {
   expect(complaints).toEqual([])
 })
 
+it('shows what goes down with each machine and zone', async () => {
+  const { page, complaints } = await openDashboard({
+    snapshot: { ...sampleSnapshot(), impact: sampleImpact() },
+  })
+  const card = page.getByRole('region', { name: 'If a machine or a zone fails' })
+
+  expect(await card.locator('[data-domain] b').allTextContents()).toEqual(['Zone a', 'w-1'])
+
+  const zone = card.locator('[data-domain="zone/a"]')
+  await zone.locator('summary').click()
+  await expect
+    .poll(() => zone.textContent())
+    .toMatch(/shop\/db: loses.*needs fencing.*Fix: run a second replica.*and 3 more/)
+
+  await card.getByText('1 without an outage').click()
+  await card.locator('[data-domain="node/w-2"] .good').waitFor()
+
+  await page.getByText('7 machines as a table').click()
+  const readImpactCell = (name: string) =>
+    page.locator(`tr:has(th:text-is("${name}")) td:last-child`).textContent()
+
+  expect(await readImpactCell('w-1')).toBe('1 workload down; 1 workload may stay down')
+  expect(await readImpactCell('lb-1')).toBe('it runs no pods')
+  expect(await readImpactCell('cp-1')).toBe('not known')
+  expect(complaints).toEqual([])
+})
+
+it('does not show workloads as safe that it could not read', async () => {
+  const { page, show } = await openDashboard({})
+  const card = page.getByRole('region', { name: 'If a machine or a zone fails' })
+  expect(await card.textContent()).toContain('have not been read yet')
+
+  const failed = { ...sampleImpact(), staleAtMs: 0, unread: ['pods: connection refused'] }
+  show({ snapshot: { ...sampleSnapshot(), impact: { ...failed, domains: [] } } })
+  await expect.poll(() => card.textContent()).toMatch(/not known.*pods: connection refused/)
+  expect(await card.textContent()).not.toContain('ready replica')
+
+  show({ snapshot: { ...sampleSnapshot(), impact: failed } })
+  await expect.poll(() => card.textContent()).toMatch(/stale.*pods: connection refused.*Zone a/)
+  await card.getByText('1 without an outage').click()
+  await card.locator('[data-domain="node/w-2"] .plain').waitFor()
+})
+
 it('shows text from the cluster as text, and requests nothing else', async () => {
   const text = `"'></title></text></svg><img id="made" src="made"><script>document.body.id="made"</script>\u202E`
   const enumAndTimeKeys = [
@@ -71,6 +114,8 @@ it('shows text from the cluster as text, and requests nothing else', async () =>
     'at',
     'startedAt',
     'lastAt',
+    'severity',
+    'type',
   ]
 
   const poison = (value: unknown, key = ''): unknown => {
@@ -86,6 +131,7 @@ it('shows text from the cluster as text, and requests nothing else', async () =>
 
   const snapshot = {
     ...sampleSnapshot({ workers: 12, down: ['w-1'] }),
+    impact: { ...sampleImpact(), unread: ['services: no response'] },
     troubles: ['the file has an error'],
   }
   const { page, server, requests, complaints } = await openDashboard(

@@ -3,6 +3,7 @@ import type {
   LayerName,
   Snapshot,
   WatchedCheck,
+  WatchedImpact,
   WatchedMachine,
 } from '../../../src/model/snapshot.js'
 import type { Activity, ReportLink } from '../../../src/model/view.js'
@@ -166,6 +167,35 @@ export const sampleSnapshot = ({
     },
     drift: { ...freshness, steps: 0, edits: 0, first: [] },
     troubles: [],
+  }
+}
+
+/** A database on w-1 in the zone a, and nothing that depends on w-2. */
+export const sampleImpact = (): WatchedImpact => {
+  const loss = {
+    subject: 'StatefulSet shop/db',
+    effect: 'loses its only ready replica',
+    outcome: 'needs fencing',
+    cause: 'a StatefulSet replaces a pod only after it is gone',
+    hint: 'run a second replica',
+  }
+  const outage = {
+    severity: 'outage' as const,
+    summary: '1 workload down; 1 workload may stay down',
+    losses: [loss],
+  }
+  const harmless = { severity: 'none' as const, summary: 'every workload keeps a ready replica' }
+
+  return {
+    atMs: Date.now(),
+    staleAtMs: Date.now() + 600_000,
+    domains: [
+      { type: 'zone', name: 'a', ...outage, omittedLosses: 3 },
+      { type: 'node', name: 'w-1', ...outage, omittedLosses: 0 },
+      { type: 'node', name: 'w-2', ...harmless, losses: [], omittedLosses: 0 },
+    ],
+    notes: ['the API does not show whether an application needs a quorum'],
+    unread: [],
   }
 }
 

@@ -77,6 +77,22 @@ it('reports a cluster that is down, and leaves no timer when its signal aborts',
   expect(vi.getTimerCount()).toBe(0)
 }, 60_000)
 
+it('reads the workloads only on request, and says why it cannot', async () => {
+  await watch()
+  const withoutImpact = watcher
+  watcher = await watchCluster(file, { signal: stop.signal, impact: true })
+
+  await eventually(({ impact }) =>
+    expect(impact).toMatchObject({
+      domains: [],
+      unread: expect.arrayContaining([expect.stringContaining('pods')]),
+    }),
+  )
+
+  expect(withoutImpact?.current().impact).toBeUndefined()
+  await withoutImpact?.close()
+}, 60_000)
+
 it('survives an error in the file, and shows a new machine only when it is applied', async () => {
   await watch()
   writeFileSync(file, 'spec: [')

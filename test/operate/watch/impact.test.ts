@@ -1,0 +1,82 @@
+import { expect, it } from 'vitest'
+import { isCurrent } from '../../../src/model/snapshot.js'
+import { buildWatchSnapshot, createWatchCache } from '../../../src/operate/watch/cache.js'
+import { createImpactJob } from '../../../src/operate/watch/impact.js'
+import { demo } from '../../demo.js'
+import { generateCluster } from '../../impact/stored/cluster.js'
+import { respondWith, startPagedApi } from '../../impact/stored/paged-api.js'
+
+const minuteMs = 60_000
+
+const watchImpact = async (nodeCount: number) => {
+  const api = await startPagedApi(generateCluster(nodeCount))
+  const cache = createWatchCache(demo, '')
+  const context = { cache, signal: new AbortController().signal, onPolled: () => {} }
+
+  return {
+    ...api,
+    createJob: () => createImpactJob(context, api.client),
+    getImpact: () => buildWatchSnapshot(cache, Date.now()).snapshot.impact,
+  }
+}
+
+it('puts every node and zone into the snapshot, until two runs are missed', async () => {
+  const { createJob, getImpact } = await watchImpact(6)
+  expect(getImpact()).toBeUndefined()
+
+  await createJob().run()
+
+  const impact = getImpact()
+  expect(impact?.domains.filter(({ type }) => type === 'node')).toHaveLength(6)
+  expect(impact?.domains.filter(({ type }) => type === 'zone')).toHaveLength(3)
+  expect(JSON.stringify(impact)).toContain('quorate machine fence')
+  expect(isCurrent(impact, Date.now() + 19 * minuteMs)).toBe(true)
+  expect(isCurrent(impact, Date.now() + 21 * minuteMs)).toBe(false)
+})
+
+it('reads a large cluster more seldom, also after a failure, and keeps the worst losses', async () => {
+  const { createJob, getImpact, faults } = await watchImpact(100)
+  const job = createJob()
+
+  await job.run()
+  faults.pods = respondWith(500)
+  await job.run()
+
+  const zone = getImpact()?.domains.find(({ type }) => type === 'zone')
+  expect(job.everyMs()).toBeGreaterThan(15 * minuteMs)
+  expect(zone?.losses).toHaveLength(10)
+  expect(zone?.omittedLosses).toBeGreaterThan(100)
+})
+
+it('does not read again because of a reconnect', async () => {
+  const { createJob, requests } = await watchImpact(2)
+  await createJob().run()
+  requests.length = 0
+
+  const nextJob = createJob()
+  await nextJob.run()
+  expect(requests).toEqual([])
+
+  await nextJob.run()
+  expect(requests).not.toEqual([])
+})
+
+it('names a failure, and marks the last prediction as stale until the next one', async () => {
+  const { createJob, getImpact, faults } = await watchImpact(2)
+  const job = createJob()
+  await job.run()
+  const domains = getImpact()?.domains
+
+  faults.pods = respondWith(403)
+  await job.run()
+  expect(getImpact()).toMatchObject({
+    domains,
+    unread: [expect.stringMatching(/^pods: .*may not/)],
+  })
+  expect(isCurrent(getImpact(), Date.now())).toBe(false)
+
+  delete faults.pods
+  await job.run()
+  expect(getImpact()?.unread).toEqual([])
+  expect(isCurrent(getImpact(), Date.now())).toBe(true)
+})
