@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { parseMilliValue } from '../../src/base/quantity.js'
 import { predictLosses } from '../../src/drain/losses.js'
+import { near, spreading } from '../impact/support/objects.js'
 
 const conditions = (status = 'True') => [{ type: 'Ready', status }]
 
@@ -42,6 +43,7 @@ const antiAffinity = (app, overrides = {}) => ({
 const requesting = (requests) => ({ containers: [{ resources: { requests } }] })
 const hostPort = (overrides = {}) => ({ containers: [{ ports: [{ hostPort: 80, ...overrides }] }] })
 const tainted = { spec: { taints: [{ key: 'dedicated', value: 'db', effect: 'NoSchedule' }] } }
+const sharedSelector = { labelSelector: { matchLabels: { 'pod-template-hash': 'abc' } } }
 const pinned = { nodeSelector: { host: 'w-1' } }
 const claim = { volumes: [{ persistentVolumeClaim: { claimName: 'data' } }] }
 const localVolume = { claim: 'shop/data', nodes: terms('host', 'In', 'w-1'), isLocal: true }
@@ -68,6 +70,8 @@ it.each([
   ['host port 80/TCP in use', hostPort(), hostPort({ hostIP: '10.0.0.1' })],
   ['pod anti-affinity', antiAffinity('other'), {}],
   ['pod anti-affinity', {}, antiAffinity('web')],
+  ['pod affinity', near('db', 'host'), {}],
+  ['topology spread over host', spreading('other', 'host', sharedSelector), {}],
   ['no access to the volume of claim shop/data', claim],
 ])(
   'names the application if the other node is ruled out: %s',
@@ -94,6 +98,23 @@ it.each([
   ],
   ['it preempts a pod', { ...requesting({ cpu: '2' }), priority: 10 }, requesting({ cpu: '2' })],
   ['the port has another protocol', hostPort(), hostPort({ protocol: 'UDP' })],
+  [
+    'its anti-affinity meets only its own evicted pod',
+    antiAffinity('web', { topologyKey: 'zone' }),
+    {},
+  ],
+  ['its affinity meets only its own evicted pod', near('web', 'host'), {}],
+  ['its affinity matches', near('other', 'host'), {}],
+  [
+    'its affinity needs unknown namespace labels',
+    near('db', 'host', { namespaceSelector: { matchLabels: { team: 'a' } } }),
+    {},
+  ],
+  [
+    'its topology spread ignores the cordoned node',
+    spreading('other', 'host', { ...sharedSelector, nodeTaintsPolicy: 'Honor' }),
+    {},
+  ],
   ['it avoids pods of another namespace', antiAffinity('other', { namespaces: ['bank'] }), {}],
 ])('finds another node if %s', (_, spec, neighbour, otherNode) => {
   expect(
@@ -108,6 +129,25 @@ it('counts only the last ready replica', () => {
   expect(predict([pod('web', 'w-1'), pod('web', 'w-2')], { leaving: ['w-1', 'w-2'] })).toHaveLength(
     1,
   )
+})
+
+const listApplications = (pods) => predict(pods).map(({ application }) => application)
+
+it('lets a pod follow another one that moves, but not one that cannot', () => {
+  const follower = pod('web', 'w-1', { ...near('db', 'host'), ...requesting({ memory: '1Gi' }) })
+
+  expect(listApplications([follower, pod('db', 'w-1')])).toEqual([])
+  expect(listApplications([follower, pod('db', 'w-1', pinned)])).toEqual([
+    'Deployment shop/db',
+    'Deployment shop/web',
+  ])
+})
+
+it('expects a replica to move while the next one still counts on the drained node', () => {
+  const replica = () => pod('web', 'w-1', spreading('web', 'host', sharedSelector))
+
+  expect(listApplications([replica(), replica(), pod('other', 'w-2')])).toEqual([])
+  expect(listApplications([replica(), pod('other', 'w-2')])).toEqual(['Deployment shop/web'])
 })
 
 it('gives the free capacity of a node to only one application', () => {

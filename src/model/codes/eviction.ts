@@ -12,7 +12,9 @@ export const evictionCodes = {
     remedy: 'give it another node or another replica, or add --accept-loss: then it {consequence}',
     explain: `The application has no ready replica on the other nodes, and the scheduler could not
 place one there. quorate compares taints and tolerations, nodeSelector, node affinity, required pod
-anti-affinity, the node affinity of volumes, requested resources and host ports.
+affinity and anti-affinity, topology spread constraints, the node affinity of volumes, requested
+resources and host ports. For topology spread, a cordoned node remains an empty domain, unless the
+constraint has nodeTaintsPolicy: Honor.
 
 With --accept-loss, a reboot or an upgrade leaves the pod on its node, where it continues with its
 volumes. A drain or a removal evicts it, and its replacement stays Pending until a node fits.`,
