@@ -142,8 +142,8 @@ export const getGracePeriodMs = ({ spec }: Pod): number =>
 export const getPriority = ({ spec }: Pod): number => spec?.priority ?? 0
 
 /**
- * A pod's first toleration of a taint. An empty key or effect in a toleration is a wildcard. Operators
- * that compare numbers count as a match.
+ * A pod's first toleration of a taint. An empty key or effect in a toleration is a wildcard.
+ * Operators that compare numbers count as a match.
  */
 export const findToleration = ({ spec }: Pod, taint: Taint): Toleration | undefined =>
   spec?.tolerations?.find(({ key, operator, value = '', effect }) => {

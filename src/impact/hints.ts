@@ -1,10 +1,12 @@
 // The change that prevents an outage, or ends it.
 
-import { shellQuote } from '../machine/process.js'
+import type { Taint } from '../client/kubernetes-node.js'
+import { type Pod, tolerates } from '../client/kubernetes-pod.js'
+import { formatShellCommand } from '../machine/process.js'
 import type { Recovery, RecoveryReason } from './report.js'
 
 export interface HintContext {
-  /** The node label whose values are the failure domains. Undefined for an arbitrary set of nodes. */
+  /** The node label whose values are the failure domains. Undefined for any other set of nodes. */
   topologyKey: string | undefined
   /** Whether `quorate machine fence` works for this cluster. */
   isManaged: boolean
@@ -14,8 +16,14 @@ export interface HintSubject {
   recovery: Recovery
   readyReplicas: number
   losesAllReplicas: boolean
-  /** The node of the pod that `recovery` describes. */
-  node: string
+  /** The pod that `recovery` describes. */
+  pod: Pod
+}
+
+const outOfServiceTaint: Taint = {
+  key: 'node.kubernetes.io/out-of-service',
+  value: 'nodeshutdown',
+  effect: 'NoExecute',
 }
 
 const hintsByReason: Readonly<Partial<Record<RecoveryReason, string>>> = {
@@ -66,12 +74,20 @@ export const suggestSpreading = (readyReplicas: number, { topologyKey }: HintCon
   return topologyKey ? `${action} over ${topologyKey}` : `${action} over further nodes`
 }
 
-const suggestFencing = (node: string, { isManaged }: HintContext): string => {
-  const taint = 'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute'
-  const command = isManaged
-    ? `quorate machine fence ${shellQuote(node)}`
-    : `kubectl taint node ${shellQuote(node)} ${taint}`
+const listFencingArguments = (pod: Pod, { isManaged }: HintContext): string[] => {
+  const node = pod.spec?.nodeName ?? ''
+  if (isManaged) return ['quorate', 'machine', 'fence', node]
 
+  const { key, value, effect } = outOfServiceTaint
+  if (!tolerates(pod, outOfServiceTaint))
+    return ['kubectl', 'taint', 'node', node, `${key}=${value}:${effect}`]
+
+  const { namespace = '', name } = pod.metadata
+  return ['kubectl', '-n', namespace, 'delete', 'pod', name, '--force']
+}
+
+const suggestFencing = (pod: Pod, context: HintContext): string => {
+  const command = formatShellCommand(listFencingArguments(pod, context))
   return `after a failure, make sure that the machine is off, and run: ${command}`
 }
 
@@ -83,12 +99,9 @@ export const getHint = (subject: HintSubject, context: HintContext): string => {
   const hasNoRoom = outcome === 'unschedulable' && reason !== 'volume-node-affinity'
   const needsSpreading = subject.losesAllReplicas && !hasNoRoom && !withoutReplicas.includes(reason)
 
-  // The taint does not evict a pod that tolerates everything.
-  const needsFencing = outcome === 'needs-fencing' && reason !== 'tolerates-unreachable'
-
   return [
     ...(specificHint ? [specificHint] : []),
     ...(needsSpreading ? [suggestSpreading(subject.readyReplicas, context)] : []),
-    ...(needsFencing ? [suggestFencing(subject.node, context)] : []),
+    ...(outcome === 'needs-fencing' ? [suggestFencing(subject.pod, context)] : []),
   ].join('; ')
 }

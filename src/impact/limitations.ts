@@ -112,7 +112,7 @@ const listSchedulingLimits = (
 ): Limitation[] => [
   ...limit(
     'scheduling-order',
-    'where room is short, the order of scheduling decides which replacements get it, so others may stay Pending instead of these',
+    'where room is short, other replacements may stay Pending instead of these',
     domains
       .flatMap(({ workloads, degradedWorkloads }) => [...workloads, ...degradedWorkloads])
       .filter(({ recovery }) => recovery.reason === 'insufficient-resources')

@@ -14,7 +14,6 @@ export interface Service extends ListItem {
   spec?: {
     type?: string
     selector?: Record<string, string>
-    externalTrafficPolicy?: string
   }
 }
 
@@ -78,8 +77,8 @@ export interface ClusterObjects {
    * `spec`: nodeName, nodeSelector, the required terms of affinity, topologySpreadConstraints,
    * tolerations, priority, preemptionPolicy, schedulerName, resourceClaims, overhead, resources,
    * restartPolicy, and volumes with a persistentVolumeClaim or a hostPath. Of containers and init
-   * containers: resources.requests, ports with a hostPort, restartPolicy, and the timing of their
-   * probes. `command` and `args` are used only in kube-system, for kube-controller-manager's flags.
+   * containers: resources.requests, ports with a hostPort, and restartPolicy. `command` and `args`
+   * are used only in kube-system, for kube-controller-manager's flags.
    */
   pods?: readonly Pod[]
   /** /api/v1/namespaces, for their labels. */

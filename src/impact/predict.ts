@@ -27,8 +27,8 @@ export interface DomainOptions extends ImpactOptions {
 }
 
 /**
- * Predicts the loss of these nodes. Names that are not nodes are ignored. Undefined if nodes or pods
- * could not be read.
+ * Predicts the loss of these nodes. Names that are not nodes are ignored. Undefined if nodes or
+ * pods could not be read.
  */
 export const predictImpact = (
   objects: ClusterObjects,

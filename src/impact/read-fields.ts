@@ -43,20 +43,10 @@ const conditions: Fields = { type: true, status: true }
 const service: Fields = { namespace: true, name: true }
 const requiredTerms: Fields = { requiredDuringSchedulingIgnoredDuringExecution: true }
 
-const probeTiming: Fields = {
-  initialDelaySeconds: true,
-  periodSeconds: true,
-  successThreshold: true,
-  failureThreshold: true,
-}
-
 const container: Fields = {
   restartPolicy: true,
   resources: { requests: true },
   ports: { hostPort: true, hostIP: true, protocol: true },
-  startupProbe: probeTiming,
-  readinessProbe: probeTiming,
-  livenessProbe: probeTiming,
 }
 
 const keepPodFields = keepFields<Pod>({
@@ -123,7 +113,7 @@ export const reduceNamespace = keepFields({ metadata })
 
 export const reduceService = keepFields({
   metadata,
-  spec: { type: true, selector: true, externalTrafficPolicy: true },
+  spec: { type: true, selector: true },
 })
 
 export const reduceController = keepFields({

@@ -81,7 +81,7 @@ export interface Recovery {
 }
 
 export interface WorkloadReference {
-  /** Such as Deployment, StatefulSet, an operator's kind, StaticPod, or Pod without a controller. */
+  /** Such as Deployment, an operator's kind, StaticPod, or Pod if it has no controller. */
   kind: string
   namespace: string
   name: string
@@ -128,7 +128,7 @@ export interface ClusterFunctionImpact {
  */
 export type ImpactSeverity = 'cluster' | 'outage' | 'interruption' | 'degraded' | 'none'
 
-/** What happens if some nodes fail at the same time and stay down. Each list has the worst first. */
+/** What happens if some nodes fail together and stay down. Each list has the worst first. */
 export interface Impact {
   nodes: string[]
   severity: ImpactSeverity

@@ -37,8 +37,7 @@ const summarizeWorkload = (
   const belongsToNode = controller === 'daemon-set' || controller === 'kubelet'
   if (!losesAllReplicas && (belongsToNode || recovery.outcome === 'automatic')) return undefined
 
-  const node = pod.spec?.nodeName ?? ''
-  const hint = getHint({ recovery, readyReplicas, losesAllReplicas, node }, context)
+  const hint = getHint({ recovery, readyReplicas, losesAllReplicas, pod }, context)
   return { ...reference, readyReplicas, lostReplicas: pods.length, recovery, hint }
 }
 

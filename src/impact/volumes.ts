@@ -21,7 +21,7 @@ export interface ClaimedVolume {
   isHostDirectory: boolean
 }
 
-/** Longhorn, LINSTOR, Mayastor, Portworx and Rook. Rook prefixes Ceph's names with its namespace. */
+/** Longhorn, LINSTOR, Mayastor, Portworx and Rook. Rook adds its namespace to Ceph's names. */
 const replicatingDriver =
   /^(driver\.longhorn\.io|linstor\.csi\.linbit\.com|io\.openebs\.csi-mayastor|pxd\.portworx\.com|.+\.(rbd|cephfs)\.csi\.ceph\.com)$/
 

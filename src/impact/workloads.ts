@@ -44,7 +44,7 @@ const getControllerType = (pod: Pod): ControllerType => {
   return builtInControllers[`${owner.apiVersion} ${owner.kind}`] ?? 'custom'
 }
 
-/** The kubelet appends its node to the name of a static pod. Without it, the copies are replicas. */
+/** The kubelet appends its node to the name of a static pod. Without it, copies are replicas. */
 const getReference = (pod: Pod): WorkloadReference => {
   const { kind, metadata } = getApplicationRef(pod)
   const namespace = metadata.namespace ?? ''

@@ -115,7 +115,7 @@ const predict = async (domainName: string): Promise<DomainImpact> => {
   return JSON.parse(out).impact.domains.find(({ domain }) => domain.name === domainName)
 }
 
-/** Waits until each new pod is ready or unschedulable. Only the DaemonSet's can be on a lost node. */
+/** Waits until each pod that is not on a lost node is ready or unschedulable. */
 const waitForNewPods = (namespace: string, lostNodes: string[]): Promise<Pod[]> =>
   vi.waitFor(async () => {
     const pods = await listPods(namespace)

@@ -408,6 +408,11 @@ describe('a report', () => {
     expect(getHint({ isManaged: true })).toContain("quorate machine fence 'a;b'")
   })
 
+  it('does not advise the taint for a pod that tolerates it', () => {
+    const impact = predict([pod('web', 'a1', { tolerations: [{ operator: 'Exists' }] })])
+    expect(findWorkload(impact).hint).toMatch(/run: kubectl -n shop delete pod web-a1 --force$/)
+  })
+
   it('says what it could not read and cannot know', () => {
     const large = requesting({ cpu: '2' })
     const pods = [
