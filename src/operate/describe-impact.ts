@@ -57,6 +57,25 @@ const describeFunction = (impact: ClusterFunctionImpact): PredictedLoss => ({
   hint: impact.hint,
 })
 
+/** The components of the control plane fail for the same reason, so they are one loss. */
+const describeFunctions = ({ clusterFunctions }: Impact): PredictedLoss[] => {
+  const components = clusterFunctions.filter(({ kind }) => kind === 'control-plane')
+  const others = clusterFunctions.filter(({ kind }) => kind !== 'control-plane')
+
+  const name = `(${components.map((component) => component.name).join(', ')})`
+  const controlPlane = components.slice(0, 1).map((worst) => ({ ...worst, name }))
+  return [...controlPlane, ...others].map(describeFunction)
+}
+
+/** Omits the pods of the control plane, which are already named as a function of the cluster. */
+const listDownWorkloads = ({ workloads, clusterFunctions }: Impact): WorkloadImpact[] => {
+  const isComponent = ({ namespace, name }: WorkloadImpact): boolean =>
+    namespace === 'kube-system' &&
+    clusterFunctions.some((lost) => lost.kind === 'control-plane' && lost.name === name)
+
+  return workloads.filter((workload) => !isComponent(workload))
+}
+
 const describeLostReplicas = ({ readyReplicas, lostReplicas }: WorkloadImpact): string => {
   if (lostReplicas < readyReplicas) {
     return `keeps running, but loses ${lostReplicas} of ${readyReplicas} ready replicas`
@@ -99,12 +118,15 @@ const rankOutage = (recovery: Recovery, hasService: boolean): number =>
   (mayStayDown(recovery) ? 0 : 2) + (hasService ? 0 : 1)
 
 /** A Service that fails and returns with a single workload is named with that workload. */
-const describeOutages = ({ workloads, services }: Impact): PredictedLoss[] => {
-  const entries = workloads.map((workload) => ({ workload, services: [] as ServiceImpact[] }))
+const describeOutages = (impact: Impact): PredictedLoss[] => {
+  const entries = listDownWorkloads(impact).map((workload) => ({
+    workload,
+    services: [] as ServiceImpact[],
+  }))
   const entriesByName = new Map(entries.map((entry) => [formatWorkload(entry.workload), entry]))
   const otherServices: ServiceImpact[] = []
 
-  for (const service of services) {
+  for (const service of impact.services) {
     const [backend, ...otherBackends] = service.workloads
     const entry = backend && entriesByName.get(formatWorkload(backend))
     const hasSameOutcome = entry?.workload.recovery.outcome === service.recovery.outcome
@@ -129,7 +151,7 @@ const describeOutages = ({ workloads, services }: Impact): PredictedLoss[] => {
 
 /** Everything that a failure affects, the worst first. */
 export const listLosses = (impact: Impact): PredictedLoss[] => [
-  ...impact.clusterFunctions.map(describeFunction),
+  ...describeFunctions(impact),
   ...describeOutages(impact),
   ...impact.degradedWorkloads.map((workload) => describeWorkload(workload)),
 ]
@@ -141,14 +163,19 @@ const functionFailures: Readonly<Record<ClusterFunctionImpact['kind'], string>> 
   'aggregated-api': 'an aggregated API fails',
 }
 
-const summarizeOutages = ({ workloads, services }: Impact): string[] => {
+const summarizeOutages = (impact: Impact): string[] => {
   const groups = [
-    { noun: 'workload', outages: workloads },
-    { noun: 'Service', outages: services },
+    { noun: 'workload', outages: listDownWorkloads(impact) },
+    { noun: 'Service', outages: impact.services },
   ].filter(({ outages }) => outages.length > 0)
   if (groups.length === 0) return []
 
   const subjects = groups.map(({ noun, outages }) => plural(outages.length, noun)).join(' and ')
+  const outages = groups.flatMap<{ recovery: Recovery }>((group) => group.outages)
+  const phrase = `${subjects} ${outages.length === 1 ? 'goes' : 'go'} down`
+  if (outages.every(({ recovery }) => mayStayDown(recovery)))
+    return [`${phrase}, and may stay down`]
+
   const lasting = groups
     .map(({ noun, outages }) => ({
       noun,
@@ -156,16 +183,18 @@ const summarizeOutages = ({ workloads, services }: Impact): string[] => {
     }))
     .find(({ count }) => count > 0)
 
-  if (!lasting) return [`${subjects} down until replaced`]
-  return [`${subjects} down`, `${plural(lasting.count, lasting.noun)} may stay down`]
+  if (!lasting) return [`${phrase} until replaced`]
+  return [phrase, `${plural(lasting.count, lasting.noun)} may stay down`]
 }
 
 const summarizeDegraded = ({ workloads, degradedWorkloads: { length } }: Impact): string[] => {
   if (length === 0) return []
-  return [`${plural(length, workloads.length > 0 ? 'other' : 'workload')} short of replicas`]
+
+  const subject = plural(length, workloads.length > 0 ? 'other' : 'workload')
+  return [`${subject} may lack replicas`]
 }
 
-/** One line, such as "DNS fails; 2 workloads down until replaced". */
+/** One line, such as "DNS fails; 2 workloads go down until replaced". */
 export const summarizeImpact = (impact: Impact): string => {
   const phrases = [
     ...new Set(impact.clusterFunctions.map(({ kind }) => functionFailures[kind])),

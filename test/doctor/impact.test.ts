@@ -64,6 +64,25 @@ it('begins with lasting outages of Services', async () => {
   ])
 })
 
+it('names a lost control plane once', async () => {
+  const components = ['etcd', 'kube-apiserver'].map((component) => {
+    const metadata = { namespace: 'kube-system', name: `${component}-a`, labels: { component } }
+    const pod = buildReadyPod(
+      metadata,
+      { ...buildPodSpec(), nodeName: 'a' },
+      { kind: 'Node', name: 'a' },
+    )
+    pod.metadata.annotations = { 'kubernetes.io/config.mirror': 'hash' }
+    return pod
+  })
+  const { run } = await serveCluster([...twoNodes, ...components])
+
+  const { text } = await run('--verbose')
+
+  expect(text).toContain('node a: the control plane fails Control plane (etcd, kube-apiserver): ')
+  expect(text).not.toContain('StaticPod')
+})
+
 it('says so if every workload survives', async () => {
   const { run } = await serveCluster([
     ...twoNodes,

@@ -20,19 +20,22 @@ interface Limits {
   detailedDomains: number
   /** The next ones get a summary. */
   listedDomains: number
+  /** The losses of a zone with one node only repeat those of that node. */
+  minZoneSize: number
   losses: number
   names: number
 }
 
-const brief: Limits = { detailedDomains: 2, listedDomains: 8, losses: 3, names: 5 }
+const brief: Limits = { detailedDomains: 2, listedDomains: 8, minZoneSize: 2, losses: 3, names: 5 }
 
 /** In a large cluster, the worst domains resemble each other, and each has a long list. */
-const briefer: Limits = { detailedDomains: 1, listedDomains: 5, losses: 4, names: 3 }
+const briefer: Limits = { ...brief, detailedDomains: 1, listedDomains: 5, losses: 4, names: 3 }
 const maxSmallClusterDomains = 20
 
 const unlimited: Limits = {
   detailedDomains: Infinity,
   listedDomains: Infinity,
+  minZoneSize: 1,
   losses: Infinity,
   names: Infinity,
 }
@@ -113,18 +116,21 @@ const renderGroup = (
   domains: readonly DomainImpact[],
   layout: Layout,
 ): string[] => {
-  const { detailedDomains, listedDomains, names } = layout.limits
+  const { detailedDomains, listedDomains, minZoneSize, names } = layout.limits
   const harmful = domains.filter(({ severity }) => severity !== 'none')
-  const lines = harmful
-    .slice(0, listedDomains)
-    .flatMap((impact, index) =>
-      index < detailedDomains ? renderDetails(impact, layout) : renderHeadline(impact, layout),
-    )
+  const listed = harmful.slice(0, listedDomains)
+
+  const detailed = listed
+    .filter(({ domain, nodes }) => domain.type !== 'zone' || nodes.length >= minZoneSize)
+    .slice(0, detailedDomains)
+  const lines = listed.flatMap((impact) =>
+    detailed.includes(impact) ? renderDetails(impact, layout) : renderHeadline(impact, layout),
+  )
 
   if (harmful.length > listedDomains) {
     const hidden = countDomains(harmful.length - listedDomains, example)
     lines.push(`  and ${hidden} with less or equal impact, which --verbose lists`)
-  } else if (harmful.length > detailedDomains) {
+  } else if (harmful.length > detailed.length) {
     lines.push('  --verbose lists the workloads of each')
   }
 

@@ -57,7 +57,8 @@ const Domain = ({ domain, stale }: { domain: WatchedFailureDomain; stale: boolea
       <StatusIcon mark={stale ? 'plain' : mark} label={word} />
       <div>
         <p>
-          <b>{domain.type === 'zone' ? `Zone ${domain.name}` : domain.name}</b>: {domain.summary}
+          If <b>{domain.type === 'zone' ? `zone ${domain.name}` : domain.name}</b> fails,{' '}
+          {domain.summary}
         </p>
         {domain.losses.length > 0 && (
           <Collapsible summary="Causes and fixes">{() => <Losses domain={domain} />}</Collapsible>

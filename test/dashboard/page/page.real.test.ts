@@ -65,7 +65,7 @@ it('shows what goes down with each machine and zone', async () => {
   })
   const card = page.getByRole('region', { name: 'If a machine or a zone fails' })
 
-  expect(await card.locator('[data-domain] b').allTextContents()).toEqual(['Zone a', 'w-1'])
+  expect(await card.locator('[data-domain] b').allTextContents()).toEqual(['zone a', 'w-1'])
 
   const zone = card.locator('[data-domain="zone/a"]')
   await zone.locator('summary').click()
@@ -80,7 +80,7 @@ it('shows what goes down with each machine and zone', async () => {
   const readImpactCell = (name: string) =>
     page.locator(`tr:has(th:text-is("${name}")) td:last-child`).textContent()
 
-  expect(await readImpactCell('w-1')).toBe('1 workload down; 1 workload may stay down')
+  expect(await readImpactCell('w-1')).toBe('1 workload goes down, and may stay down')
   expect(await readImpactCell('lb-1')).toBe('it runs no pods')
   expect(await readImpactCell('cp-1')).toBe('not known')
   expect(complaints).toEqual([])
@@ -97,7 +97,7 @@ it('does not show workloads as safe that it could not read', async () => {
   expect(await card.textContent()).not.toContain('ready replica')
 
   show({ snapshot: { ...sampleSnapshot(), impact: failed } })
-  await expect.poll(() => card.textContent()).toMatch(/stale.*pods: connection refused.*Zone a/)
+  await expect.poll(() => card.textContent()).toMatch(/stale.*pods: connection refused.*zone a/)
   await card.getByText('1 without an outage').click()
   await card.locator('[data-domain="node/w-2"] .plain').waitFor()
 })

@@ -181,7 +181,7 @@ export const sampleImpact = (): WatchedImpact => {
   }
   const outage = {
     severity: 'outage' as const,
-    summary: '1 workload down; 1 workload may stay down',
+    summary: '1 workload goes down, and may stay down',
     losses: [loss],
   }
   const harmless = { severity: 'none' as const, summary: 'every workload keeps a ready replica' }
