@@ -2,25 +2,26 @@
 // a controller. An application is the owner of a pod, such as a Deployment. `leaving` names the
 // nodes that are drained, `staying` those that the cluster will have.
 
+import { cordonTaint, isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
-import type { Loss } from '../model/plan.js'
-import { problem } from '../model/problem.js'
-import type { ApiAccess } from './access.js'
-import { cordonTaint, isNodeUnreachable, type Node } from './cordon.js'
-import { Placement } from './placement.js'
 import {
   getApplicationName,
   isLongRunning,
-  isMovable,
   isPodTerminating,
   isStandalone,
   listVolumeClaims,
   type Pod,
   podName,
   tolerates,
-} from './pods.js'
-import { getPodRequests } from './requests.js'
-import { matchesNodeSelector } from './selectors.js'
+} from '../client/kubernetes-pod.js'
+import { compareLargestFirst } from '../client/kubernetes-pod-requests.js'
+import { matchesNodeSelector } from '../client/kubernetes-selector.js'
+import { getAffinityTerms } from '../impact/scheduler/affinity-terms.js'
+import type { Loss } from '../model/plan.js'
+import { problem } from '../model/problem.js'
+import type { ApiAccess } from './access.js'
+import { Placement } from './placement.js'
+import { isMovable } from './pods.js'
 import { readCachedWorkloads, type Workloads } from './workloads.js'
 
 /** Why a node is drained. After a reboot or a kubelet upgrade, it accepts pods again. */
@@ -56,15 +57,16 @@ const hasRegistered = ({ status }: Node): boolean =>
     ({ type, reason }) => type === 'Ready' && reason !== 'NodeStatusNeverUpdated',
   ) === true
 
-/** Sorts ready pods first, and then the largest requests for memory and CPU. */
-const comparePods = (a: Pod, b: Pod): number => {
-  const compareRequests = (resource: string): number =>
-    (getPodRequests(b).get(resource) ?? 0) - (getPodRequests(a).get(resource) ?? 0)
+const followsOtherPods = (pod: Pod): boolean => getAffinityTerms(pod).length > 0
 
-  return (
-    Number(isReady(b)) - Number(isReady(a)) || compareRequests('memory') || compareRequests('cpu')
-  )
-}
+/**
+ * Sorts ready pods first, and then the largest. Pods with a pod affinity come after the others,
+ * because they fit only if the pods that they follow do.
+ */
+const comparePods = (a: Pod, b: Pod): number =>
+  Number(isReady(b)) - Number(isReady(a)) ||
+  Number(followsOtherPods(a)) - Number(followsOtherPods(b)) ||
+  compareLargestFirst(a, b)
 
 /**
  * Groups the pods on leaving nodes by application. Omits applications with a ready replica on a

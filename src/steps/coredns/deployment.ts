@@ -1,7 +1,8 @@
 import { until } from '../../base/until.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import { getApplicationName, isFinished, type Pod } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
-import { corednsName, getApplicationName, isFinished, type Pod } from '../../drain/pods.js'
+import { corednsName } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
 import { readFailuresAt } from '../../observe/pod-failures.js'
 import { monitorPods } from '../../observe/pod-monitor.js'
@@ -110,3 +111,12 @@ export const waitForCorednsDeployment = async (
     return isReached(deployment)
   })
 }
+
+/**
+ * For simulations that limit the replicas on each node themselves. The constraints would count the
+ * replicas that are being replaced.
+ */
+export const withoutSpreadConstraints = (pod: Pod): Pod => ({
+  ...pod,
+  spec: { ...pod.spec, topologySpreadConstraints: [] },
+})

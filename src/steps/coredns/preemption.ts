@@ -1,15 +1,10 @@
 // Predicts whether a CoreDNS rollout would make the scheduler preempt an application's pod. That
 // counts as a "loss", which the user must allow with --accept-loss.
 
+import { getApplicationName, isPodTerminating, type Pod } from '../../client/kubernetes-pod.js'
 import type { ApiAccess } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
-import {
-  corednsName,
-  getApplicationName,
-  isMovable,
-  isPodTerminating,
-  type Pod,
-} from '../../drain/pods.js'
+import { corednsName, isMovable } from '../../drain/pods.js'
 import { readCachedWorkloads, type Workloads } from '../../drain/workloads.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Loss } from '../../model/plan.js'
@@ -18,7 +13,7 @@ import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
 import type { ObjectReview } from '../edits/managed-objects.js'
 import { formatObjectName } from '../edits/object-record.js'
 import { replacesServingPods } from '../kube-proxy-rollout.js'
-import { type Deployment, isCorednsPod } from './deployment.js'
+import { type Deployment, isCorednsPod, withoutSpreadConstraints } from './deployment.js'
 
 /** The value of the PriorityClass system-cluster-critical. */
 const criticalPriority = 2_000_000_000
@@ -38,8 +33,9 @@ export interface Rollout {
  */
 export const findPreemptedNode = (
   workloads: Workloads,
-  { pod, replicas, replacesPods, maxPerNode = replicas }: Rollout,
+  { pod: template, replicas, replacesPods, maxPerNode = replicas }: Rollout,
 ): string | undefined => {
+  const pod = withoutSpreadConstraints(template)
   const otherPods = workloads.pods.filter((candidate) => !isCorednsPod(candidate))
   const currentPods = workloads.pods.filter(
     (candidate) => isCorednsPod(candidate) && !isPodTerminating(candidate),

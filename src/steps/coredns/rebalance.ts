@@ -3,12 +3,13 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { until } from '../../base/until.js'
+import { cordonTaint, type Node } from '../../client/kubernetes-node.js'
 import { isReady } from '../../client/kubernetes-object.js'
+import { isPodTerminating, type Pod, tolerates } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
-import { cordonTaint, type Node, readNode } from '../../drain/cordon.js'
+import { readNode } from '../../drain/cordon.js'
 import { evict } from '../../drain/evict.js'
 import { Placement } from '../../drain/placement.js'
-import { isPodTerminating, type Pod, tolerates } from '../../drain/pods.js'
 import { findRecreationBlocker } from '../../drain/recreation.js'
 import { readWorkloads, type Workloads } from '../../drain/workloads.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
@@ -19,7 +20,12 @@ import {
   prefersDnsOnWorkers,
   workerAffinity,
 } from '../../render/coredns-scheduling.js'
-import { isCorednsPod, listCorednsPods, waitForCoredns } from './deployment.js'
+import {
+  isCorednsPod,
+  listCorednsPods,
+  waitForCoredns,
+  withoutSpreadConstraints,
+} from './deployment.js'
 
 export interface RebalanceContext extends ApiAccess {
   cluster: Cluster
@@ -71,7 +77,8 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
   }
 
   const placement = new Placement({ ...workloads, nodes: workloads.nodes.filter(isCandidate) }, [])
-  return placement.findNodeWithRoom(replica) === undefined ? undefined : replica
+  const node = placement.findNodeWithRoom(withoutSpreadConstraints(replica))
+  return node === undefined ? undefined : replica
 }
 
 /**

@@ -1,0 +1,35 @@
+import type { KubernetesObject } from './kubernetes-object.js'
+
+export interface Taint {
+  key: string
+  value?: string
+  effect: string
+}
+
+export interface Node extends KubernetesObject {
+  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string; podCIDRs?: string[] }
+  status?: {
+    allocatable?: Record<string, string>
+    conditions?: { type: string; status: string; reason?: string }[]
+    addresses?: { type: string; address: string }[]
+    nodeInfo?: { bootID?: string; kubeletVersion?: string }
+  }
+}
+
+/** Kubernetes treats a cordon as this taint, so a pod can tolerate it. */
+export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
+
+/** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
+export const isNodeUnreachable = ({ status }: Node): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
+
+export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
+
+export const hostnameLabel = 'kubernetes.io/hostname'
+export const zoneLabel = 'topology.kubernetes.io/zone'
+
+/** The current label, and the deprecated one that old nodes and volumes may have instead. */
+export const zoneLabels: readonly string[] = [zoneLabel, 'failure-domain.beta.kubernetes.io/zone']
+
+export const getNodeZone = ({ metadata }: Node): string | undefined =>
+  zoneLabels.map((label) => metadata.labels?.[label]).find(Boolean)
