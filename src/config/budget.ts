@@ -1,6 +1,7 @@
 // Predicts, from the cluster file alone, how long each kind of failure affects users: the "outage
 // budget". This file selects the delays that apply to a topology; outage/ has their formulas.
 
+import { fastFailoverMs, getActiveProbeTiming } from '../features/fast-failover/model.js'
 import {
   apiServerCount,
   balancers,
@@ -254,6 +255,19 @@ const predictZoneOutage = (context: OutageContext): OutageBudget[] => {
   ]
 }
 
+/** Until Services stop using the pods of a lost worker. Fast failover covers only stateless ones. */
+const predictServiceOutages = ({ cluster, timing }: OutageContext): OutageBudget[] => {
+  if (workers(cluster).length < 2) return []
+
+  const probeTiming = getActiveProbeTiming(cluster)
+  return [
+    ...(probeTiming
+      ? [{ failure: 'worker lost: fast failover', ...fastFailoverMs(probeTiming) }]
+      : []),
+    { failure: 'worker lost: removed from Services', ...nodeNotReadyMs(timing) },
+  ]
+}
+
 /**
  * Predicts the outage for each kind of failure from the cluster file alone. It applies to new
  * connections to the API unless the failure names something else. Layers detect a failure in
@@ -293,9 +307,7 @@ export const predictOutages = (cluster: Cluster): OutageBudget[] => {
       failure: 'scheduler killed',
       ...(hasSeveralServers ? leaseTakeoverMs(timing) : apiServerRestartMs()),
     },
-    ...(workers(cluster).length > 1
-      ? [{ failure: 'worker lost: removed from Services', ...nodeNotReadyMs(timing) }]
-      : []),
+    ...predictServiceOutages(context),
     { failure: 'worker lost: its pods replaced', ...podReplacementMs(timing) },
     ...(hasCoredns(cluster) ? [{ failure: 'DNS pod lost', ...dnsPodLostMs() }] : []),
   ]

@@ -38,11 +38,7 @@ import {
 } from '../config/outage/virtual-ip.js'
 import { getTiming } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
-import {
-  fastFailoverMs,
-  findProbeTiming,
-  hasFastFailover,
-} from '../features/fast-failover/model.js'
+import { fastFailoverMs, getActiveProbeTiming } from '../features/fast-failover/model.js'
 import {
   apiServerCount,
   type Cluster,
@@ -113,7 +109,7 @@ const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): OutageSpan =>
  * replicas on another node. A worker with more roles can take the API or the controllers with it.
  */
 const predictLostWorker = (cluster: Cluster): OutageSpan => {
-  const probeTiming = hasFastFailover(cluster) ? findProbeTiming(cluster) : undefined
+  const probeTiming = getActiveProbeTiming(cluster)
   const hasSpareReplicas = workers(cluster).length > 1 && cluster.dns.replicas > 1
   const areDedicated = workers(cluster).every(({ roles }) => roles.length === 1)
 

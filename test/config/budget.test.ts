@@ -132,6 +132,7 @@ describe('predictOutages', () => {
       'pods that use the Service kubernetes',
       'controller-manager killed',
       'scheduler killed',
+      'worker lost: fast failover',
       'worker lost: removed from Services',
       'worker lost: its pods replaced',
       'DNS pod lost',

@@ -97,7 +97,8 @@ describe('files that quorate writes', () => {
         fc.boolean(),
         (initOptions, balancer, name, extra, hasSecondEndpoint) => {
           fc.pre(hasEnoughVoters(initOptions, balancer))
-          const { cluster } = loadCluster(renderInitialClusterFile(initOptions, balancer), 'x.yaml')
+          const text = renderInitialClusterFile({ ...initOptions, timing: name }, balancer)
+          const { cluster } = loadCluster(text, 'x.yaml')
           if (!cluster) throw new Error('does not load')
 
           const { virtualRouterId = cluster.virtualRouterId } = extra
@@ -105,7 +106,7 @@ describe('files that quorate writes', () => {
             { address: '10.99.0.8', port: 8443, virtualRouterId: (virtualRouterId % 255) + 1 },
           ]
           const endpoint = { ...cluster.endpoint, ...(hasSecondEndpoint ? { also } : {}) }
-          const changed = { ...cluster, timing: name, ...extra, endpoint } as Cluster
+          const changed = { ...cluster, ...extra, endpoint } as Cluster
           const reloaded = loadCluster(toYaml(changed), '/anywhere/else.yaml')
 
           expect(reloaded.cluster).toEqual(changed)

@@ -36,6 +36,10 @@ export const findProbeTiming = ({ timing, hosted, observed }: Subject): ProbeTim
 export const hasFastFailover = ({ fastFailover }: Pick<Cluster, 'fastFailover'>): boolean =>
   fastFailover === true
 
+/** Undefined if the cluster does not have fast failover. */
+export const getActiveProbeTiming = (cluster: Cluster): ProbeTiming | undefined =>
+  hasFastFailover(cluster) ? findProbeTiming(cluster) : undefined
+
 export const runsFastFailover = (cluster: Cluster, { roles }: MachineSpec): boolean =>
   hasFastFailover(cluster) && roles.includes('control-plane')
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
+import { predictOutages } from '../../../src/config/budget.js'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { loadCluster } from '../../../src/config/load.js'
 import { getTiming } from '../../../src/config/timing.js'
@@ -61,6 +62,14 @@ it.each([
   ['workers with all roles', load({ fastFailover: true }, { workers: 0, balancers: 0 }), null],
 ])('predicts the outage of a lost worker with %s', (_, cluster, worstMs) => {
   expect(predict('worker-lost', cluster).worstMs).toBe(worstMs)
+})
+
+it('adds its outage to those that up prints', () => {
+  const findOutage = (cluster) =>
+    predictOutages(cluster).find(({ failure }) => failure.includes('fast failover'))
+
+  expect(findOutage(withFailover)).toMatchObject({ lowMs: 3500, highMs: 7000 })
+  expect(findOutage(withoutFailover)).toBeUndefined()
 })
 
 describe('a drill proposes it', () => {
