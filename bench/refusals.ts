@@ -67,7 +67,10 @@ await withScratch(name, ({ root, withCluster }) =>
       'swapped.yaml',
       text.replace(/0\.3([12])\b/g, (_, last) => `0.3${3 - Number(last)}`),
     )
-    const retimedFile = write('retimed.yaml', text.replace(/timing: \S+/, 'timing: wide-area'))
+    const retimedFile = write(
+      'retimed.yaml',
+      text.replace(/timing: \S+/, 'timing: wide-area').replace('fastFailover: true', ''),
+    )
 
     const refusals: [label: string, problem: keyof typeof problemCodes, args: string[]][] = [
       [

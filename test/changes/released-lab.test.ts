@@ -46,9 +46,11 @@ it.for(['91f987d', 'feb05c69', '18df0d12'])(
   'a running lab of %s is taken over without a failed request',
   async (release, { skip }) => {
     skip(!hasCommit(release))
+    const options = { name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }
+    // These releases do not know the field.
     const file = lab.write(
       name,
-      renderInitialClusterFile({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }),
+      renderInitialClusterFile(options).replace('fastFailover: true', ''),
     )
 
     buildRelease(release)('up', file, '--source', 'modules')
