@@ -22,7 +22,7 @@ const runningCheck = defineCheck({
       const facts = fastFailover.find(({ machine }) => machine === name)
       if (!facts) return findingUnknown(name, 'does not respond')
 
-      return facts.failure ? findingFailed(name, facts.failure) : findingOk(name)
+      return facts.state === 'ready' ? findingOk(name) : findingFailed(name, facts.state)
     })
 
     return evaluateFindings(findings, 'fast-failover-not-running', formatFindingNames)

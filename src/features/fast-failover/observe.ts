@@ -9,8 +9,8 @@ import { fastFailoverReadyPath, fastFailoverUnit } from './model.js'
 /** The fast failover service of a control plane that responds. */
 export interface FastFailoverFacts {
   machine: string
-  /** Absent if the service works. Contains no secrets. */
-  failure?: string
+  /** `ready` if the service works, and otherwise why not. Contains no secrets. */
+  state: string
 }
 
 declare module '../../observe/live.js' {
@@ -35,11 +35,11 @@ export const observeFastFailover = async (
   })
 
   const [state, logLine = ''] = stdout.split('\n')
-  if (state === 'ready') return { machine: machine.name }
-  if (state === 'inactive') return { machine: machine.name, failure: 'stopped' }
+  if (state === 'ready') return { machine: machine.name, state }
+  if (state === 'inactive') return { machine: machine.name, state: 'stopped' }
 
   const { text } = parseLogLine(logLine, listPublicNames(cluster))
-  return { machine: machine.name, failure: text ? `does not start: ${text}` : 'starting' }
+  return { machine: machine.name, state: text ? `does not start: ${text}` : 'starting' }
 }
 
 export const fastFailoverParts = {

@@ -1136,7 +1136,7 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     live.backups = [{ machine: 'cp-1' }]
   }),
   falseWhen('fast-failover/running', 'Q5607', 'one is stopped', 'cp-2', /stopped/, (_, live) => {
-    itemAt(live.fastFailover, 1).failure = 'stopped'
+    itemAt(live.fastFailover, 1).state = 'stopped'
   }),
   unknownWhen('fast-failover/running', 'a control plane does not respond', (_, live) => {
     live.fastFailover?.pop()

@@ -352,7 +352,7 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
     failed: 0,
     servers: controlPlanes(cluster).map((machine) => machine.name),
   })),
-  fastFailover: ['cp-1', 'cp-2', 'cp-3'].map((machine) => ({ machine })),
+  fastFailover: ['cp-1', 'cp-2', 'cp-3'].map((machine) => ({ machine, state: 'ready' })),
   ...(cluster.backup
     ? {
         backups: [

@@ -98,12 +98,12 @@ describe('a drill proposes it', () => {
 })
 
 it.each([
-  ['ready\n', undefined],
+  ['ready\n', 'ready'],
   ['inactive\nan earlier error\n', 'stopped'],
   ['activating\n', 'starting'],
   ['activating\nerror: connection refused\n', 'does not start: error: connection refused'],
-])('reports the state %j', async (stdout, failure) => {
+])('reports the state %j', async (stdout, state) => {
   const machine = { name: 'cp-1', sh: async () => ({ stdout }) }
   const facts = await observeFastFailover(machine, withFailover, { deadlineMs: 1000 })
-  expect(facts.failure).toBe(failure)
+  expect(facts.state).toBe(state)
 })
