@@ -2,7 +2,7 @@ import { groupBy } from '../base/group-by.js'
 import { cordonTaint, type Node } from '../client/kubernetes-node.js'
 import type { Pod } from '../client/kubernetes-pod.js'
 import { Scenario } from '../impact/scheduler/scenario.js'
-import { Scheduler } from '../impact/scheduler/scheduler.js'
+import { type Fit, Scheduler } from '../impact/scheduler/scheduler.js'
 import { type SchedulingObjects, Snapshot } from '../impact/scheduler/snapshot.js'
 import { isMovable } from './pods.js'
 
@@ -29,7 +29,7 @@ export class Placement {
 
   /** Reserves room for the pod on the first node that fits. False if there is none. */
   place(pod: Pod): boolean {
-    const fit = this.#scheduler.findFit(pod)
+    const fit = this.#findFit(pod)
     this.#scenario.undecidedPods.delete(pod)
     if (!fit) return false
 
@@ -40,12 +40,12 @@ export class Placement {
 
   /** The first node that fits, if necessary after the preemption of other pods. */
   findNode(pod: Pod): string | undefined {
-    return this.#scheduler.findFit(pod)?.node.metadata.name
+    return this.#findFit(pod)?.node.metadata.name
   }
 
   /** The first node that fits without preemption. */
   findNodeWithRoom(pod: Pod): string | undefined {
-    const fit = this.#scheduler.findFit(pod)
+    const fit = this.#findFit(pod)
     return fit?.preempts ? undefined : fit?.node.metadata.name
   }
 
@@ -66,6 +66,11 @@ export class Placement {
     })
 
     return parts.join('; ') || 'the cluster has no other node'
+  }
+
+  #findFit(pod: Pod): Fit | undefined {
+    const result = this.#scheduler.schedule(pod)
+    return 'node' in result ? result : undefined
   }
 
   #listRemainingNodes(): Node[] {

@@ -14,10 +14,10 @@ import {
   findPermanentLoss,
   usesHostDirectory,
 } from './pod-recovery.js'
-import type { Recovery, SchedulingReason, TimeRange } from './report.js'
+import type { Recovery, TimeRange } from './report.js'
 import type { Obstacle } from './scheduler/obstacle.js'
 import { Scenario } from './scheduler/scenario.js'
-import { type Fit, Scheduler } from './scheduler/scheduler.js'
+import { type Fit, type Rejection, Scheduler } from './scheduler/scheduler.js'
 
 export interface Replacements {
   recoveries: Map<Pod, Recovery>
@@ -27,13 +27,6 @@ export interface Replacements {
 
 /** The time in which the new pod of a webhook is assumed to become ready. */
 const webhookStartMs = 10_000
-
-/** Obstacles that depend on where other pods are, so that another replacement can remove them. */
-const topologyReasons: readonly SchedulingReason[] = [
-  'pod-affinity',
-  'pod-anti-affinity',
-  'topology-spread',
-]
 
 /** The scheduler takes the highest priority first. Large pods first leave the fewest over. */
 const comparePods = ({ pod: a }: LostPod, { pod: b }: LostPod): number =>
@@ -72,7 +65,8 @@ class Simulation {
   readonly #scenario: Scenario
   readonly #scheduler: Scheduler
   readonly #admission: PodAdmission
-  /** Pods whose replacements may still start if other pods move. */
+  readonly #rejections = new Map<Pod, Rejection>()
+  /** Pods without a replacement so far. It may still start if other pods move. */
   #waiting: LostPod[] = []
 
   constructor(private readonly failure: Failure) {
@@ -131,7 +125,10 @@ class Simulation {
       for (const lost of queue) {
         const replacement = this.#replace(lost)
         const recovery = replacement && describe(lost, replacement.fit, replacement.admission)
-        if (!recovery) continue
+        if (!recovery) {
+          this.#waiting.push(lost)
+          continue
+        }
 
         this.result.recoveries.set(lost.pod, recovery)
         this.#admission.addReplacement(lost.pod, recovery)
@@ -145,18 +142,18 @@ class Simulation {
   /** Schedules a replacement, or records why that fails. */
   #replace(lost: LostPod): { fit: Fit; admission: Admission } | undefined {
     const { pod } = lost
+    if (this.#rejections.get(pod)?.isOutdated() === false) return undefined
+
     const admission = this.#admission.review(pod)
     if (admission.rejection?.outcome === 'blocked') {
       this.result.recoveries.set(pod, admission.rejection)
-      this.#waiting.push(lost)
       return undefined
     }
 
-    const fit = this.#scheduler.findFit(pod)
-    if (!fit) {
-      const obstacle = this.#scheduler.explain(pod)
-      this.result.recoveries.set(pod, describeObstacle(obstacle))
-      if (topologyReasons.includes(obstacle.reason)) this.#waiting.push(lost)
+    const fit = this.#scheduler.schedule(pod)
+    if ('obstacle' in fit) {
+      this.#rejections.set(pod, fit)
+      this.result.recoveries.set(pod, describeObstacle(fit.obstacle))
       return undefined
     }
 

@@ -38,7 +38,9 @@ const summarizeWorkload = (
   if (!losesAllReplicas && (belongsToNode || recovery.outcome === 'automatic')) return undefined
 
   const hint = getHint({ recovery, readyReplicas, losesAllReplicas, pod }, context)
-  return { ...reference, readyReplicas, lostReplicas: pods.length, recovery, hint }
+  const { kind, namespace, name } = reference
+
+  return { kind, namespace, name, readyReplicas, lostReplicas: pods.length, recovery, hint }
 }
 
 /** `recoveries` has every lost pod. */

@@ -44,13 +44,13 @@ it('finds a node exactly if a test of each node does, and otherwise explains why
         const findObstacle = scheduler.createNodeCheck(pod)
         const fitting = remainingNodes.filter((node) => !findObstacle(node))
 
-        const fit = scheduler.findFit(pod)
-        if (fit) {
+        const fit = scheduler.schedule(pod)
+        if ('node' in fit) {
           expect(fitting).toContain(fit.node)
           scenario.assign(pod, fit.node)
         } else {
           expect(fitting).toEqual([])
-          expect(scheduler.explain(pod).reason).not.toBe('no-other-node')
+          expect(fit.obstacle.reason).not.toBe('no-other-node')
         }
       }
     }),

@@ -94,6 +94,11 @@ export class Scenario {
     return counts
   }
 
+  /** Grows with every change that can affect the query. */
+  countChanges({ buckets }: CountQuery): number {
+    return buckets.reduce((sum, bucket) => sum + (this.#changes.get(bucket)?.length ?? 0), 0)
+  }
+
   /** How many of the counted pods on a remaining node have a lower priority than this. */
   countVictims({ query }: PodCounts, node: Node, priority: number): number {
     const existing = this.snapshot

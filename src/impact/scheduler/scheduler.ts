@@ -7,7 +7,7 @@ import type { Node } from '../../client/kubernetes-node.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import type { Demand } from './capacity.js'
 import type { NodeList } from './node-index.js'
-import type { Obstacle } from './obstacle.js'
+import { combineObstacles, type Obstacle } from './obstacle.js'
 import { listAffinityRules, listAntiAffinityRules } from './pod-affinity.js'
 import { getPodProfile, type PodProfile } from './pod-profile.js'
 import type { Scenario } from './scenario.js'
@@ -26,15 +26,23 @@ export interface Fit {
   preempts: boolean
 }
 
+export interface Rejection {
+  /** The obstacle of the nodes that come closest. */
+  obstacle: Obstacle
+  /** Whether pods have moved since then that could change the result. */
+  isOutdated(): boolean
+}
+
 /** Like kube-scheduler in a large cluster, `least-allocated` compares only some of the nodes. */
 const comparedNodes = 8
 /** With more domains than this, such as one per node, testing the nodes directly is as fast. */
 const maxSearchedDomains = 32
 /** An explanation is based on at most this many nodes. */
-const explainedNodes = 32
+const explainedNodes = 8
 
 export class Scheduler {
   readonly #nextPositions = new Map<NodeList, number>()
+  readonly #remainingSamples = new Map<NodeList, NodeList>()
   /** The keys of the demands for which a list of nodes has no room. */
   readonly #unmetDemands = new Map<NodeList, Set<string>>()
 
@@ -44,20 +52,25 @@ export class Scheduler {
   ) {}
 
   /** Finds a remaining node for the pod, with preemption only if necessary. Reserves nothing. */
-  findFit(pod: Pod): Fit | undefined {
-    const { nodes, demand, demandWithPreemption, rules } = this.#getRequirements(pod)
-    const nodeWithRoom = this.#search(nodes, demand, rules)
-    if (nodeWithRoom) return { node: nodeWithRoom, preempts: false }
-    if (demandWithPreemption.preemptsBelow <= this.scenario.snapshot.lowestPriority)
-      return undefined
+  schedule(pod: Pod): Fit | Rejection {
+    const profile = getPodProfile(this.scenario.snapshot, pod)
+    const rules = this.#listRules(pod, profile)
 
-    const node = this.#search(nodes, demandWithPreemption, rules)
-    return node && { node, preempts: true }
+    const nodeWithRoom = this.#search(profile.nodes, profile.demand, rules)
+    if (nodeWithRoom) return { node: nodeWithRoom, preempts: false }
+
+    const demand = profile.demandWithPreemption
+    const canPreempt = demand.preemptsBelow > this.scenario.snapshot.lowestPriority
+    const node = canPreempt ? this.#search(profile.nodes, demand, rules) : undefined
+
+    return node ? { node, preempts: true } : this.#reject(profile, rules)
   }
 
   /** Returns a function that tells why the pod does not fit on a node, even with preemption. */
   createNodeCheck(pod: Pod): (node: Node) => Obstacle | undefined {
-    const { filters, demandWithPreemption: demand, rules } = this.#getRequirements(pod)
+    const profile = getPodProfile(this.scenario.snapshot, pod)
+    const { filters, demandWithPreemption: demand } = profile
+    const rules = this.#listRules(pod, profile)
 
     return (node) =>
       filters.map((filter) => filter.findObstacle(node)).find(Boolean) ??
@@ -65,37 +78,45 @@ export class Scheduler {
       this.#findBrokenRule(node, demand, rules)?.obstacle
   }
 
-  /** For a pod that fits nowhere, the obstacle of the nodes that come closest. */
-  explain(pod: Pod): Obstacle {
+  #listRules(pod: Pod, { example, spreads }: PodProfile): TopologyRule[] {
     const { scenario } = this
-    const { filters, demandWithPreemption: demand, rules } = this.#getRequirements(pod)
+
+    return listAntiAffinityRules(scenario, example).concat(
+      listAffinityRules(scenario, pod),
+      spreads.map((spread) => createSpreadRule(scenario, pod, spread)),
+    )
+  }
+
+  #reject(profile: PodProfile, rules: readonly TopologyRule[]): Rejection {
+    const { scenario } = this
+    const demand = profile.demandWithPreemption
+
+    const nodeWithRoom = rules.length > 0 ? this.#searchNodes(profile.nodes, demand, []) : undefined
+    const rule = nodeWithRoom && this.#findBrokenRule(nodeWithRoom, demand, rules)
+    if (!rule) return { obstacle: this.#explainWithoutRules(profile), isOutdated: () => false }
+
+    const countChanges = (): number =>
+      rules.reduce((sum, { counts }) => sum + scenario.countChanges(counts.query), 0)
+
+    const changes = countChanges()
+    return { obstacle: rule.obstacle, isOutdated: () => countChanges() > changes }
+  }
+
+  #explainWithoutRules({ filters, demandWithPreemption: demand }: PodProfile): Obstacle {
+    const { scenario } = this
 
     let nodes = scenario.snapshot.nodes.all
     for (const filter of filters) {
       const accepted = scenario.snapshot.nodes.filter(nodes, filter)
-      const isAnyLeft = accepted.some((node) => !scenario.lostNodes.has(node))
-      if (!isAnyLeft) return this.#summarize(nodes, filter.findObstacle)
+      if (this.#sampleRemaining(accepted).length === 0) {
+        return combineObstacles(this.#sampleRemaining(nodes).map(filter.findObstacle))
+      }
 
       nodes = accepted
     }
 
-    const nodeWithRoom = this.#searchNodes(nodes, demand, [])
-    const rule = nodeWithRoom && this.#findBrokenRule(nodeWithRoom, demand, rules)
-    if (rule) return rule.obstacle
-
-    return this.#summarize(nodes, (node) => scenario.getCapacity(node).findObstacle(demand))
-  }
-
-  #getRequirements(pod: Pod): PodProfile & { rules: TopologyRule[] } {
-    const { scenario } = this
-    const profile = getPodProfile(scenario.snapshot, pod)
-    const rules = [
-      ...listAntiAffinityRules(scenario, profile.example),
-      ...listAffinityRules(scenario, pod),
-      ...profile.spreads.map((spread) => createSpreadRule(scenario, pod, spread)),
-    ]
-
-    return { ...profile, rules }
+    const capacities = this.#sampleRemaining(nodes).map((node) => scenario.getCapacity(node))
+    return combineObstacles(capacities.map((capacity) => capacity.findObstacle(demand)))
   }
 
   #search(nodes: NodeList, demand: Demand, rules: readonly TopologyRule[]): Node | undefined {
@@ -188,20 +209,16 @@ export class Scheduler {
     })
   }
 
-  /** Combines the obstacles of the remaining nodes. The first one gives the reason. */
-  #summarize(nodes: NodeList, findObstacle: (node: Node) => Obstacle | undefined): Obstacle {
-    const obstacles: Obstacle[] = []
-    for (const node of nodes) {
-      const obstacle = this.scenario.lostNodes.has(node) ? undefined : findObstacle(node)
-      if (obstacle) obstacles.push(obstacle)
-      if (obstacles.length === explainedNodes) break
-    }
+  #sampleRemaining(nodes: NodeList): NodeList {
+    return getOrCreate(this.#remainingSamples, nodes, () => {
+      const sample: Node[] = []
+      for (const node of nodes) {
+        if (!this.scenario.lostNodes.has(node)) sample.push(node)
+        if (sample.length === explainedNodes) break
+      }
 
-    const [first] = obstacles
-    if (!first) return { reason: 'no-other-node', message: 'the cluster has no other node' }
-
-    const messages = new Set(obstacles.map(({ message }) => message))
-    return { reason: first.reason, message: [...messages].join(', ') }
+      return sample
+    })
   }
 }
 
