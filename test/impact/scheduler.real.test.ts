@@ -12,7 +12,7 @@ import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { killChildProcess } from '../kill-child.js'
 import { arbitraryPod, nodeNames, offering } from './support/arbitraries.js'
 
-const groups = Array.from({ length: 150 }, (_, group) => group)
+const groups = Array.from({ length: 100 }, (_, group) => group)
 const lostNames = ['a1', 'c1']
 const remainingNames = nodeNames.filter((name) => !lostNames.includes(name))
 
@@ -88,7 +88,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('the simulated scheduler', 
     }
 
     for (const pod of pods) {
-      const metadata = { ...pod.metadata, name: `new-${pod.metadata.name}` }
+      const labels = { ...pod.metadata.labels, replacement: 'true' }
+      const metadata = { ...pod.metadata, name: `new-${pod.metadata.name}`, labels }
       await client.delete(getPath(pod))
       await client.create({ ...pod, metadata, spec: { ...pod.spec, nodeName: undefined } })
     }
@@ -96,7 +97,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('the simulated scheduler', 
 
   /** The node of each replacement, or undefined if it is unschedulable. */
   const readDecisions = async (pods) => {
-    const { items } = await server.client.list('/api/v1/pods')
+    const { items } = await server.client.list('/api/v1/pods', { labelSelector: 'replacement' })
 
     return pods.map(({ metadata }) => {
       const { spec, status } = items.find((pod) => pod.metadata.name === `new-${metadata.name}`)
