@@ -12,6 +12,8 @@ export interface ListOptions extends CallOptions {
   fieldSelector?: string
   /** Returns only the first page, with at most this many objects. Absent = all objects. */
   limit?: number
+  /** The objects in each page of a complete list. Default: 500, as in kubectl and the informers. */
+  pageSize?: number
   /**
    * '0' = any version that the server has cached: fast, but possibly stale. Absent = the newest.
    */
@@ -22,8 +24,6 @@ export interface ListOptions extends CallOptions {
   transform?: (object: KubernetesObject) => unknown
 }
 
-/** The page size of kubectl and of the informers. */
-const pageSize = 500
 /** A list restarts if an etcd compaction (every five minutes by default) expires its version. */
 const maxAttempts = 3
 
@@ -39,6 +39,7 @@ const readPage = async <T>(
   const {
     labelSelector,
     fieldSelector,
+    pageSize = 500,
     limit = pageSize,
     resourceVersion,
     metadataOnly,

@@ -37,6 +37,9 @@ export interface ReadOptions {
   withinMs?: number
 }
 
+/** Half the usual size, because several pages of large objects are in memory at the same time. */
+export const pageSize = 250
+
 const admissionGroup = '/apis/admissionregistration.k8s.io/v1'
 
 /** The request for each kind. */
@@ -97,7 +100,7 @@ export const readClusterObjects = async (
 
   const requests = Object.entries(collections).map(async ([kind, { path, ...options }]) => {
     try {
-      const callOptions = { deadlineMs: idleMs, signal: AbortSignal.any(signals) }
+      const callOptions = { pageSize, deadlineMs: idleMs, signal: AbortSignal.any(signals) }
       const { items } = await client.list(path, { ...options, ...callOptions })
       objects[kind] = items
     } catch (error) {

@@ -12,14 +12,14 @@ const otherKinds = (kind: string): string[] =>
     .sort()
 
 it('reads every kind, and a long list in pages', async () => {
-  const { client, requests } = await startPagedApi(generateCluster(40))
+  const { client, requests } = await startPagedApi(generateCluster(20))
 
   const { objects, unread } = await readClusterObjects(client)
 
   expect(unread).toEqual([])
   expect(Object.keys(objects).sort()).toEqual(Object.keys(collections).sort())
-  expect(objects.nodes).toHaveLength(40)
-  expect(objects.pods).toHaveLength(1200)
+  expect(objects.nodes).toHaveLength(20)
+  expect(objects.pods).toHaveLength(600)
   expect(requests.filter(({ pathname }) => pathname === '/api/v1/pods')).toHaveLength(3)
 })
 
