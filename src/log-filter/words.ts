@@ -43,102 +43,103 @@ authorizationconfiguration authorize authorized authorizer authorizername author
 auto-detection auto-generated auto-update autoleave automatic automatically autopather autoregister autoscaler autoscalers autoscaling
 availability available average avoid avoided await awaited awaiting aware away awesome awk aws aws_access_key aws_access_key_id
 aws_endpoint_url aws_region aws_secret_access_key azure b back back-conversion back-off backed backend backends background backing
-backlogged backoff backoffqueue backslash backslashes backsteps backup backup-bucket-unusable backup-damaged backup-directory-unusable
-backup-file-missing backup-host backup-key-unusable backup-key-wrong backup-needs-keys backup-not-possible backup-not-proven
-backup-of-another-cluster backup-of-observed-cluster backup-overdue backup-place-unusable backup-too-new backup-version-unsupported
-backup-without-keys backups bad bad/unhandled badvers balance balancer balancer-backend-down balancer-cannot-take-over
-balancer-configurations-differ balancer-hand-over-taken-back balancer-hand-over-unfinished balancer-majority-in-one-zone
-balancer-members-differ balancer-members-stuck balancer-node-id-unusable balancer-not-replaceable balancer-not-running
-balancer-omits-api-server balancer-outside-quorum balancer-start-failed balancer-unsupported-when-hosted balancer-votes-unencrypted
-balancerfiles balancers ban bandwidth banned banner bans bare barrier barwidth base base-uri base_image_size basecontext based basedir
-baseendpointinfo baseline baselines baseschema bash basic bastion batch bbolt bcrypt be bearer became because become becomes becoming been
-before before-join-time beforehand began begin begin_join beginning begins begun behavior behind being belong belonging belongs below bench
-benchmark beside besides best best-effort bestpeer beta-level better between beyond bfd_instance big bigger billion binaries binary binary's
-bind bind-mount bind-mounting bindaddress binded binder binders binding bindingconditions bindings bindmount bindport binds bindverb bit
-bitmap bitmask bits blackholed blank blkdiscard blkid blob blobs block blockcim blockcimdiff blocked blocker blockfile blocking blockio
-blockio-class blockio-config-file blockownerdeletion blocks blockvolumemapper bmpstring boarders boat body bodyallowed bodybytes bogus
-boilerplate boltdb bookmark bookmarkinfo bool boolean boot booted boots bootstrap bootstrap-token bootstrapped bootstrapping bootstrapsigner
-bootstraptokens both bottom bound bound-constrained bounds bpf bpf_cgroup_device bpf_f_allow_multi bpf_prog_attach bpf_prog_detach
-br_netfilter brace braces bracket branch break breaks bridge bring broadcast broadcasted broadcaster broadcasts broke broken browser
-browsers btime btrfs bubble bucket buckets budget budgets buffer buffered bufpipe bug build build-failed builder building builds
-buildworkload built built-in builtin bulk bumped bumping bundle bundle-archive-lacks-parts bundle-incomplete bundled bundles burst bus
-busctl busy busyfactor but by bypass bypassed bypassing byte byte-stream bytes bytesreceivedpersecond bytessentpersecond c c/sec ca ca-file
-ca_bundle cacertificatevalidityperiod cache cache-based cache-disk-full cached cachedigest cachekey cachekeytype cacher caches caching
-cachingobject cacontentprovider caddyfile cadvisor cafile calculate calculateandchecknodeallocatableresources calculated calculates
-calculating calculation calico call callback callcost called caller calling calls callsite came campaign can can't canal caname canary
-cancel canceled canceling cancellation cancelled cancelling cancelrequest candidate candidates cannot cannot-listen canonical canonicalize
-cap capabilities capability capable capacity capping caps card care carries carry cas cascading case cases cast casting cat catalog catch
-catch-all catch-up categories caught cause caused causes cbor cd cdi cel cell cells cert cert/key certain certdirectory certfile certificate
-certificate's certificate-authority certificate-authority-data certificate-expiring certificate-name-missing certificateauthoritydata
-certificates certificatesigningrequest certificatestatus certificatevalidityperiod certification certpool certs certsans cfnumbergetvalue
-cfs cg cgi cgo cgroup cgroup-root cgroupdriver cgroupfs cgroupname cgrouproot cgroups cgroups-per-qos cgroupsperqos cgroupsvalidator chain
-chainexists chaining chains challenge chan change changed changed-since-adoption changepolicy changes changing channel channer chap char
-character characters chars chart chart-source-unclear charts check check-etcd check-not-observed check-ssl checked checker checkers checkids
-checking checkinitialhashkv checkout checkpoint checkpoint/restore checkpointcontainer checkpointed checkpointing checkpointname
-checkpointpod checkpointpodrequest checkpointrestoreoptions checkquorum checks checks-failed checksum checksums child child_wait_time
-children chmod choice choices choose choosing chose chosen chown chunk chunked chunks cib cibadmin cidr cidrrangeallocator cidrs cilium cim
-cimdiff cimfs cims cinder cipher ciphersuite circular cis cisnode city claim claim's claimed claiming claimref claims
-claimvalidationcondition class classes classification classify clause cle clean cleaned cleaner cleaning cleanly cleans cleanup cleanup-node
-cleanupperiod clear clear-page clear-page-element cleared clearfreelist clearing clearquota clearquotaondir clears cli client client's
-client-ca-file client-cert client-cert-data client-certificate client-certificate-data client-fin client-go client-hs client-key
-client-key-data clientcert clientcertfile clientconfig clientconn clienthello clientkeyexchange clientkeyfile clientmanager clientping
-clients clientsallowcarotation clientset clientsets clientstream clientstreams clienturl clobbering clock clock-far-off clocks clocks-differ
-clone clone_pidfd cloned clonefile close closed closehandle closeidleconnections closenotify closer closes closewrite closing cloud clouds
-cluster cluster's cluster-admin cluster-built-by-quorate cluster-changed-elsewhere cluster-differs-from-file cluster-file-missing
-cluster-in-two-places cluster-info cluster-leftovers cluster-locked cluster-locked-by-unknown cluster-name-taken cluster-not-built
-cluster-not-known-here cluster-not-observable cluster-not-observed cluster-only-observed cluster-scope cluster-scoped cluster-unhealthy
-cluster-version cluster_authentication_trust_controller cluster_name clusterargument clustercidr clustercidrs clusterconfiguration
-clusterdns clusterdomain clusterid clusterip clusteriprange clusterips clusternetwork clusterplan clusterrole clusterroleaggregator
-clusterrolebinding clusterrolebindings clusterroles clusters clusterstate clustertrustbundle clustertrustbundleprojection
-clustertrustbundles cmd cmp cn cname cni cni_hostport code code-gen codec codes coding cold collect collectible collecting collection
-collectionpath collections collector collects collectwithstability collision collisioncount colon color colours column columns combination
-combined come comes comma comma-separated command command-failed command-line command-timed-out command-timeout commandconfig commandcontext
-commander commands commas comment comments commit committed committing common commonname commonroot communicating communication compact
-compacted compaction compactionretention compactor compactrevision compacts comparable compare compare-and-swap compare-and-swaps
-comparebindmountandsymlinks compared comparedrevisions comparelistvaluesatindex comparer compares comparing comparison compat compatibility
-compatible compgen compilation compile compiled compiles compiling complaint complete completed completedindexes completely completes
-completesync completion complex compliant component component-failing component-flag-rejected component-rejects-setting
-component-switched-off componentglobalsregistry components compose composing composite composited compositepodgroup compositepodgroups
-compositepodgrouptemplate composition compress compressed compressible compression compressor compute computed computepodactions computer
-computer-slow computers computing concatenations concludes concrete concurrency concurrent concurrent-cron-job-syncs
-concurrent-daemonset-syncs concurrent-device-taint-eviction-syncs concurrent-ephemeralvolume-syncs
-concurrent-horizontal-pod-autoscaler-syncs concurrent-job-syncs concurrent-node-lifecycle-syncs concurrent-node-status-updates
-concurrent-node-syncs concurrent-resourceclaim-syncs concurrent-service-endpoint-syncs concurrent-statefulset-syncs concurrently
-concurrentnodelifecyclesyncs condition conditionalauthorizername conditions conditionsawaredecision conditionsawaredecisions conf confchange
-confchangecontext confidence config config-manager config_nft_queue configmap configmaps configmapsleases configs configsource configurable
-configuration configuration-taken-back configurations configure configured configures configuring configurition configz confirm confirmation
-confirmed conflict conflicted conflicting conflicts conform confpath confstate confstates confugiration conn conncontext conncount connect
-connect-src connect_timeout connect_timeout_ms connected connecting connection connection-failed connections connectiontimeout connectivity
-connector connects connid conntrack conntrack-max-per-core conntrack-min consecutive consensus consider considering consist consistency
-consistent consistentindex consistently console constant constraining constraint constraints construct constructblockvolumespec constructed
-constructing constructor constructvolumespec consume consumearray consumed consumedcapacity consumeobject consumers consumes consuming
-contact contacted contacting contacts contain contained container container's container-level container-termination container_id
-containerconfig containerd containerd-folder containerd-folder-differs containerd-shim containerd_registries_mirrors containereventresponse
-containerfs containerid containerized containerlogmaxfiles containerlogmaxworkers containerlogmonitorinterval containermanager containermap
-containerpath containerport containerruntimeendpoint containers containers-running containers_to_restart containerspec containerstats
-containerstatus containing contains content content-encoding content-length content-type content_length contention contents contenttype
-context context's contextdialer contexts continue continued continues continuing continuous continuously contradict control control-plane
-control-plane-join control-plane-not-started control-plane-prepare control-plane-stays-down control-plane-without-etcd control-planes
-controller controller's controller-manager controller-not-permitted controllerkind controllermanager controllerref controllerrevision
-controllerrevisions controllers controlplane controlplaneendpoint controlplaneloadbalancing controlplanes controls conversion
-conversionclient convert converted converter convertible converting coo cookie cookiejar cookies coordinates copied copies copy copy-page
-copy_file_range copybufpool copying copyquotedbuffer cordon cordoned cordons core coredns coredns-disruption-budget-missing
-coredns-not-updated coredns-replicas-missing coredns-would-preempt corefile coreid cores corosync corosync-cfgtool corosync-keygen
-corosync-qdevice corosync-quorumtool correct corrected correction corrections correctly corresponding corrupt corrupted corruptedmount
-corruption cors cost costs could couldn't count counted counter counters counting countonly counts cover coverage covering-routes covers
-covert cp cpg cpu cpu_time_us cpuaccounting cpucfsquotaperiod cpumanager cpus cpuset cpuweight cr crash crashed crashes crc crd
-crd-autoregister crdfinalizer crds create create/start/delete createcontainer created created_by createdat creatednotify createlistener
-createpodsandbox createprojectid creates createstrategy createtwowaymergepatch creatign creating creating/updating creation credential
-credentialproviderconfig credentialproviderresponse credentials credit credsrequirement credstatedenied credstatefailed credstatefresh
-credstatewait credstatewaitrefresh cri crio criteria criterion critical criu crl crlf crlsign crm_attribute crm_mon crm_node crm_resource
-cron cronjob cronjobcontroller cross-device cross-field cross-origin crossed crosssigned crt crud crypto/tls crypto_cipher crypto_hash
-cryptoconfig cryptographically csi csidriver csidriverlister csidriverssynced csinode csinode's csinodelister csinodeupdater
-csipersistentvolumesource csistoragecapacity csivolumehealth csk/ksk csr csrs ctl ctr ctrl-c curdir curl current current-context currentcl
-currentcontext currentimages currentkey currently currentreadycondition currentshimversion currentversion curve curvepreferences curves
-custom customcpucfsquotaperiod customresourcedefinition customresourcedefinitions cut cuts cycle cycle-state cyclestate d d_type daddr
-daemon daemon-reload daemons daemonset daemonsets damaged dangling dark dash dashboard dashed dashes data data-dir data/hash database
-databasebytes databases databuffer datadir datadirectory datadog datagram date date-time day days dayseconds db dbfile dbsize dbus dd ddress
-deactivate deactivated dead deadline deadlock deal deallocate deallocated deallocation deb debian debian-archive-keyring debian-keys-too-old
+backlogged backoff backofflimit backoffqueue backslash backslashes backsteps backup backup-bucket-unusable backup-damaged
+backup-directory-unusable backup-file-missing backup-host backup-key-unusable backup-key-wrong backup-needs-keys backup-not-possible
+backup-not-proven backup-of-another-cluster backup-of-observed-cluster backup-overdue backup-place-unusable backup-too-new
+backup-version-unsupported backup-without-keys backups bad bad/unhandled badvers balance balancer balancer-backend-down
+balancer-cannot-take-over balancer-configurations-differ balancer-hand-over-taken-back balancer-hand-over-unfinished
+balancer-majority-in-one-zone balancer-members-differ balancer-members-stuck balancer-node-id-unusable balancer-not-replaceable
+balancer-not-running balancer-omits-api-server balancer-outside-quorum balancer-start-failed balancer-unsupported-when-hosted
+balancer-votes-unencrypted balancerfiles balancers ban bandwidth banned banner bans bare barrier barwidth base base-uri base_image_size
+basecontext based basedir baseendpointinfo baseerr baseline baselines baseschema bash basic bastion batch bbolt bcrypt be bearer became
+because become becomes becoming been before before-join-time beforehand began begin begin_join beginning begins begun behavior behaviour
+behind being belong belonging belongs below bench benchmark beside besides best best-effort bestpeer beta-level better between beyond
+bfd_instance big bigger billion binaries binary binary's bind bind-mount bind-mounting bindaddress binded binder binders binding
+bindingconditions bindings bindmount bindport binds bindverb bit bitmap bitmask bits blackholed blank blkdiscard blkid blob blobs block
+blockcim blockcimdiff blocked blocker blockfile blocking blockio blockio-class blockio-config-file blockownerdeletion blocks
+blockvolumemapper bmpstring boarders boat body bodyallowed bodybytes bogus boilerplate boltdb bookmark bookmarkinfo bool boolean boot booted
+boots bootstrap bootstrap-token bootstrapped bootstrapping bootstrapsigner bootstraptokens both bottom bound bound-constrained bounds bpf
+bpf_cgroup_device bpf_f_allow_multi bpf_prog_attach bpf_prog_detach br_netfilter brace braces bracket branch break breaking breaks bridge
+bring broadcast broadcasted broadcaster broadcasts broke broken browser browsers btime btrfs bubble bucket buckets budget budgets buffer
+buffered bufpipe bug build build-failed builder building builds buildworkload built built-in builtin bulk bumped bumping bundle
+bundle-archive-lacks-parts bundle-incomplete bundled bundles burst bus busctl busy busyfactor but by bypass bypassed bypassing byte
+byte-stream bytes bytesreceivedpersecond bytessentpersecond c c/sec ca ca-file ca_bundle cacertificatevalidityperiod cache cache-based
+cache-disk-full cached cachedigest cachekey cachekeytype cacher caches caching cachingobject cacontentprovider caddyfile cadvisor cafile
+calculate calculateandchecknodeallocatableresources calculated calculates calculating calculation calico call callback callcost called
+caller calling calls callsite came campaign can can't canal caname canary cancel canceled canceling cancellation cancelled cancelling
+cancelrequest candidate candidates cannot cannot-listen canonical canonicalize cap capabilities capability capable capacity capping caps
+card care carries carry cas cascading case cases cast casting cat catalog catch catch-all catch-up categories caught cause caused causes
+cbor cd cdi cel cell cells cert cert/key certain certdirectory certfile certificate certificate's certificate-authority
+certificate-authority-data certificate-expiring certificate-name-missing certificateauthoritydata certificates certificatesigningrequest
+certificatestatus certificatevalidityperiod certification certpool certs certsans cfnumbergetvalue cfs cg cgi cgo cgroup cgroup-root
+cgroupdriver cgroupfs cgroupname cgrouproot cgroups cgroups-per-qos cgroupsperqos cgroupsvalidator chain chainexists chaining chains
+challenge chan change changed changed-since-adoption changepolicy changes changing channel channer chap char character characters chars
+chart chart-source-unclear charts check check-etcd check-not-observed check-ssl checked checker checkers checkids checking
+checkinitialhashkv checkout checkpoint checkpoint/restore checkpointcontainer checkpointed checkpointing checkpointname checkpointpod
+checkpointpodrequest checkpointrestoreoptions checkquorum checks checks-failed checksum checksums child child_wait_time children chmod
+choice choices choose choosing chose chosen chown chunk chunked chunks cib cibadmin cidr cidrrangeallocator cidrs cilium cim cimdiff cimfs
+cims cinder cipher ciphersuite circular cis cisnode city claim claim's claimed claiming claimref claims claimvalidationcondition class
+classes classification classify clause cle clean cleaned cleaner cleaning cleanly cleans cleanup cleanup-node cleanupperiod clear clear-page
+clear-page-element cleared clearfreelist clearing clearquota clearquotaondir clears cli client client's client-ca-file client-cert
+client-cert-data client-certificate client-certificate-data client-fin client-go client-hs client-key client-key-data clientcert
+clientcertfile clientconfig clientconn clienthello clientkeyexchange clientkeyfile clientmanager clientping clients clientsallowcarotation
+clientset clientsets clientstream clientstreams clienturl clobbering clock clock-far-off clocks clocks-differ clone clone_pidfd cloned
+clonefile close closed closehandle closeidleconnections closenotify closer closes closewrite closing cloud clouds cluster cluster's
+cluster-admin cluster-built-by-quorate cluster-changed-elsewhere cluster-differs-from-file cluster-file-missing cluster-in-two-places
+cluster-info cluster-leftovers cluster-locked cluster-locked-by-unknown cluster-name-taken cluster-not-built cluster-not-known-here
+cluster-not-observable cluster-not-observed cluster-only-observed cluster-scope cluster-scoped cluster-unhealthy cluster-version
+cluster_authentication_trust_controller cluster_name clusterargument clustercidr clustercidrs clusterconfiguration clusterdns clusterdomain
+clusterid clusterip clusteriprange clusterips clusternetwork clusterplan clusterrole clusterroleaggregator clusterrolebinding
+clusterrolebindings clusterroles clusters clusterstate clustertrustbundle clustertrustbundleprojection clustertrustbundles cmd cmp cn cname
+cni cni_hostport code code-gen codec codes coding cold collect collectible collecting collection collectionpath collections collector
+collects collectwithstability collision collisioncount colon color colours column columns combination combined come comes comma
+comma-separated command command-failed command-line command-timed-out command-timeout commandconfig commandcontext commander commands commas
+comment comments commit committed committing common commonname commonroot communicating communication compact compacted compaction
+compactionretention compactor compactrevision compacts comparable compare compare-and-swap compare-and-swaps comparebindmountandsymlinks
+compared comparedrevisions comparelistvaluesatindex comparer compares comparing comparison compat compatibility compatible compgen
+compilation compile compiled compiles compiling complaint complete completed completedindexes completely completes completesync completion
+complex compliant component component-failing component-flag-rejected component-rejects-setting component-switched-off
+componentglobalsregistry components compose composing composite composited compositepodgroup compositepodgroups compositepodgrouptemplate
+composition compress compressed compressible compression compressor compute computed computepodactions computer computer-slow computers
+computing concatenations concludes concrete concurrency concurrent concurrent-cron-job-syncs concurrent-daemonset-syncs
+concurrent-device-taint-eviction-syncs concurrent-ephemeralvolume-syncs concurrent-horizontal-pod-autoscaler-syncs concurrent-job-syncs
+concurrent-node-lifecycle-syncs concurrent-node-status-updates concurrent-node-syncs concurrent-resourceclaim-syncs
+concurrent-service-endpoint-syncs concurrent-statefulset-syncs concurrently concurrentnodelifecyclesyncs condition conditionalauthorizername
+conditions conditionsawaredecision conditionsawaredecisions conf confchange confchangecontext confidence config config-manager
+config_nft_queue configmap configmaps configmapsleases configs configsource configurable configuration configuration-taken-back
+configurations configure configured configures configuring configurition configz confirm confirmation confirmed conflict conflicted
+conflicting conflicts conform confpath confstate confstates confugiration conn conncontext conncount connect connect-src connect_timeout
+connect_timeout_ms connected connecting connection connection-failed connections connectiontimeout connectivity connector connects connid
+conntrack conntrack-max-per-core conntrack-min consecutive consensus consider considering consist consistency consistent consistentindex
+consistently console constant constraining constraint constraints construct constructblockvolumespec constructed constructing constructor
+constructvolumespec consume consumearray consumed consumedcapacity consumeobject consumers consumes consuming contact contacted contacting
+contacts contain contained container container's container-level container-termination container_id containerconfig containerd
+containerd-folder containerd-folder-differs containerd-shim containerd_registries_mirrors containereventresponse containerfs containerid
+containerized containerlogmaxfiles containerlogmaxworkers containerlogmonitorinterval containermanager containermap containerpath
+containerport containerruntimeendpoint containers containers-running containers_to_restart containerspec containerstats containerstatus
+containing contains content content-encoding content-length content-type content_length contention contents contenttype context context's
+contextdialer contexts continue continued continues continuing continuous continuously contradict control control-plane control-plane-join
+control-plane-not-started control-plane-prepare control-plane-stays-down control-plane-without-etcd control-planes controller controller's
+controller-manager controller-not-permitted controllerkind controllermanager controllerref controllerrevision controllerrevisions
+controllers controlplane controlplaneendpoint controlplaneloadbalancing controlplanes controls conversion conversionclient convert converted
+converter convertible converting coo cookie cookiejar cookies coordinates copied copies copy copy-page copy_file_range copybufpool copying
+copyquotedbuffer cordon cordoned cordons core coredns coredns-disruption-budget-missing coredns-not-updated coredns-replicas-missing
+coredns-would-preempt corefile coreid cores corosync corosync-cfgtool corosync-keygen corosync-qdevice corosync-quorumtool correct corrected
+correction corrections correctly corresponding corrupt corrupted corruptedmount corruption cors cost costs could couldn't count counted
+counter counters counting countonly counts cover coverage covering-routes covers covert cp cpg cpu cpu_time_us cpuaccounting
+cpucfsquotaperiod cpumanager cpus cpuset cpuweight cr crash crashed crashes crc crd crd-autoregister crdfinalizer crds create
+create/start/delete createcontainer created created_by createdat creatednotify createlistener createpodsandbox createprojectid creates
+createstrategy createtwowaymergepatch creatign creating creating/updating creation credential credentialproviderconfig
+credentialproviderresponse credentials credit credsrequirement credstatedenied credstatefailed credstatefresh credstatewait
+credstatewaitrefresh cri crio criteria criterion critical criu crl crlf crlsign crm_attribute crm_mon crm_node crm_resource cron cronjob
+cronjobcontroller cross-device cross-field cross-origin crossed crosssigned crt crud crypto/tls crypto_cipher crypto_hash cryptoconfig
+cryptographically csi csidriver csidriverlister csidriverssynced csinode csinode's csinodelister csinodeupdater csipersistentvolumesource
+csistoragecapacity csivolumehealth csk/ksk csr csrs ctl ctr ctrl-c curdir curl current current-context currentcl currentcontext
+currentimages currentkey currently currentreadycondition currentshimversion currentversion curve curvepreferences curves custom
+customcpucfsquotaperiod customresourcedefinition customresourcedefinitions cut cuts cycle cycle-state cyclestate d d_type daddr daemon
+daemon-reload daemons daemonset daemonsets damaged dangling dark dash dashboard dashed dashes data data-dir data/hash database databasebytes
+databases databuffer datadir datadirectory datadog datagram date date-time day days dayseconds db dbfile dbsize dbus dd ddress deactivate
+deactivated dead deadline deadlock deal deallocate deallocated deallocation deb debian debian-archive-keyring debian-keys-too-old
 debian-packages-failed debianservers debug decide decided decides decision decksize declaration declarationpattern declarations declarative
 declaratively declare declared declares decltype decodable decode decoded decoder decoding decommissioned decomposed decompress
 decompression decorator decrease decreased decreasing decrement decremented decrementing decrypt decrypted decrypting decryption decrypts
@@ -231,104 +232,105 @@ fenced-machine-not-back fenced-machine-runs fencing fetch fetched fetcher fetchi
 field-cannot-change field-of-other-service-type fieldmanager fieldpath fieldref fields fieldselector fieldselectors fieldset fieldstype fifo
 fifo-dir fifos fifth fifty figures file file's file-access-failed file-does-not-fit-network file-edited-meanwhile file-exists filediscovery
 fileinfo filekey filekeyref filename filenames files filesize filesystem filesystems fileutil fill filled filling fills filter filtered
-filtering filters fin final finalize finalized finalizer finalizerdeletingdependents finalizers find find_vrrp_sender
+filtering filters fin final finalize finalized finalizer finalizerdeletingdependents finalizers find find_vrrp_sender finder
 findexpandablepluginbyspec findglobalmappathfrompod findglobalmappathuuidfrompod finding findings findmnt findnodesthatpassfilters
 findpluginbyspec finds fine fingerprint finish finished finishes finishing finishrequest finite fips fire fired firedtime firewall
 firewall-cmd firewalld firewalld-blocks-cluster firewalld-ports-stay-closed firing first first-last firstexcess fish fit fits five fix fixed
-fixes fixing fixture fixtures flag flag-rejected flagging flagnotexisterrormessagetype flags flags-based flagset flagz flannel flate fleet
-flex flexvolume flight flipped float floating flock flocked floor flow flow-distinguisher flowschema flush flushed flushing folder
-folder/member folders follow followed follower followers following follows font for forbid forbidden force force-deleted force-new-cluster
-force-unsafe-io force_color forced forcefully forcibly forcing foreground forever forget forgetting forgot forgotten fork forks form
-form-action format formatbytes formats formatted formatting former former-authority-in-use former-timing-profile forms formulas forward
-forwarded forwarder forwarding forwards found founds four fourth fqdn fraction fragment frame frame-ancestors framer framework frameworkimpl
-framing free freed freelist freepages freepagescount frees freezer freezing frequency fresh from from_hex fromms fromunstructured front
-front-proxy frontend frozen fs fsck fsfreeze fsgroup fsid fsinfo fsmount fsnotify fsopen fspullrecordsaccessor fsstats fstat fstype fsverity
-fswatcher fsync fulfill fulfilled full fulllanesize fullpath fully func function functionality functions funlock further fuse future fuzzing
-ga gain gang gangscheduling gap garbage garp_group garp_master_delay gate gated gates gateway gather gatherallocatedstate gathered gauge
-gave gb gc gc'ing gce gclistresourceversion gcp general generalizedtime generalpredicates generate generated generatename
-generatepodsandboxconfig generating generation generations generator generic genericpleg genericworkload get getaction getaddressanddialer
-getallocatedpods getauthorizerattributes getbindvolumetoclaim getboottime getbykey getcert getcertificate getconfigforclient getconfigmap
-getconntrackmax getcontainerevents getcpuinfo getcpuvariant getcpuvariantfromarch getdefaultclass getdevicebindmountrefs getdevicemajorminor
-getdevicemountpath getent getfullcontainername getinfo getlogicalprocessorinformationex getloopdevice getmountrefs getnodelabels
-getnumaavailablememorynodeex getopenapitypeformat getosinfo getpeerresources getpod getpodcontainerstatuses
-getpodnodeallocatableresourcefootprint getpodtopologyhints getpreferredallocation getquantity getrootkeyforgroup gets getsecret
-getserviceaccounttoken getstorageaccountname getstream getsubids getter getting gettoken gettopologyhints getuniquevolumenamefromspec
-getusages getvolumename getwarningsforcidr getwarningsforip gib gid gid/uid gids git git-repo give given gives giving glibc glob global
-global_defs globaldefault globalmappath globalmappathuuid globalpdpath globals glog glyphs gnu go go-missing go-too-old goarch goattach
-goaway goes going golang gone good gorestful goroutine gossipport got gotten gpu gr grace graceful gracefuldeletequeue gracefully
-gracefulnodeshutdown gracefulnodeshutdownbasedonpodpriority graceperiod grafana grafana_dashboard grafanadashboard grant granted
-granted/updated grantpt grantvmgroupaccess graph graphbuilder great greater greather greeting grep group group's group-version
-group-version-resource group/kind group/version group/version/kind group/version/resource group_left groupid groupname groups groupversion
-groupversionkind groupversionkinds growing grows grpc grpc-gateway grub_cmdline_linux gt guaranteed guaranteedupdate guard guarding guess
-guests guide guides gv gvk gvks gvr gvs gzip h had hairpin hairpinmode half half-close half-closed-local halted halves hand hand-over handed
-handle handled handlepodsyncs handler handleroptions handlers handles handletransientacquire handletransientrelease handling handoff hands
-handshake handshaker handshakes handsize hanging hangs happen haproxy haproxy-keepalived hard hard-stop-after hardcapping hardened hardening
-hardlink hardware harm harmless has has_address has_log hasdedicatedimagefs hash hash's hashed hashes hashfamily hashing hashkv hashsize
-hasn't hasnode hasquotas hassynced haterm have haven't hdr head header header-only headers headless heal health health-checks-need-anonymous
-health_check healthcheck healthchecker healthchecknodeport healthcheckregistry healthinfo healthy healthydevices healthz healthzbindaddress
-healthzport heap hear heartbeat heartbeat-interval heartbeats heartbeatstate height held helloretryrequest helm helm-failed helm-missing
-helmreleases help helper helpers helpful here here-documents hex hexadecimal hidden hide hides hiding hierarchy high highavailability higher
-higher-versioned highest highlighted highly highthresholdpercent hijack hijacked hijacking hint hints histogram history hit hmac hns hold
-holder holderidentity holders holding holds hollow hollow-kubelet hollowkubelet honor honours hook hooks horizontal host host's
-host-clock-wrong host-cluster-file-invalid host-cluster-is-hosted host-cluster-keys-missing host-cluster-lab-missing
-host-cluster-not-highly-available host-cluster-unreachable host-cluster-unsuitable host-disk-slow host-has-another-name host-key-changed
-host-key-unknown host-key-unknown-behind-jump host-lacks-programs host-lock-failed host-lock-lost host-memory-small host-memory-strict
-host-name-not-resolved host-not-inspected host-not-surveyed host-package-missing host-port host-port-blocked host-reboots-itself
-host-swap-on host/path host_path hostcidr hosted hosted-address-not-assigned hosted-api-server-unreachable hosted-disruption-budget-missing
-hosted-endpoint-taken hosted-files-with-version hosted-namespace-terminating hosted-objects-left hosted-pods-not-replaced
-hosted-replicas-missing hosted-service-refused hosted-service-taken hostname hostname-override hostnameoverride hostnetwork hostorfile
-hostpath hostport hostprocess hosts hosts-have-hosted-clusters hosts-not-left hosts-not-ready hot hour hourms hours housekeeping how however
-hpa hpack html http http-check http-keep-alive http-probe http-request http_proxy httpchk httperror httpget httpreadseeker httprequest https
-https_proxy httpstream httptest hub huge hugepage hugepages hugepagesizes hugetlb humanizeduration humanizepercentage hunk hybrid hypervisor
-hyphens i i/o icon id id's id-token id_token id_tokens identical identifier identifiers identifies identify identity
-identityleaselabelselector idle idmap idmapped ids idtype idx idx-pluginname if iface ifnotpresent ignorable ignore ignored ignorehint
-ignores ignorestorereaderrorwithclusterbreakingpotential ignoring ill-formed illegal illegally image image-archive-invalid
-image-for-other-processor image-in-use image-name-ambiguous image-needs-debian image-not-loaded image-not-pulled image-of-system
-image-source-unknown image-store-damaged image-without-name image_pull_progress_timeout imagecreate imagedelete imagefs imagefsinfo
-imagegchighthresholdpercent imagegclowthresholdpercent imagemaximumgcage imageminimumgcage imagepullcredentialsverificationpolicy
-imagepulledrecord imagepulledrecords imagepullintent imagepullintents imagepullpolicy imagerecords imagerepository images
-images-differ-on-machine imagestatus imageupdate imagining imds img-src immediate immediately immutable immutable_fl impact impersonating
-impersonation implausibly implement implementation implemented implements implies import important imported imports impossible impractically
-improperly in in-cluster in-flight in-memory in-place in-process in-tree in_folder in_namespace in_use inaccessible inaccurate inactive
-inaddr_any inappropriate inception include included includes includesubdomains including inclusive incluster inclusterconfig incoming
-incomparable incompatibility incompatible incomplete incompletepodgrouppods inconceivable inconclusive inconsistency inconsistent incorrect
-incorrectly increase increased increasing increment incremental indent indentation indents independent index index-based indexdir indexer
-indexerfunc indexes indexkeys indexname indicate indicated indicating indices individual inefficient inet infeasible infer inferred infinity
-inflight inflights info infobuffersize information informational informer informer's informer-based informer/reflector informers infos
-ingest ingress ingressclasses ingressip inhibit inhibit_on_failure inhibitdelaymaxsec inhibitdelaymaxusec inhibitlock inhibitor
-inhibitpolicymapping init initconfiguration initcoverage initevents initial initial-cluster initialeventsendbookmark initialised
-initialization initialize initializeclaimsize initialized initializer initializewrite initializing initially initiated initiating initparams
-inject injecting injection injects inline inlined inlinemanifests inner innervolumespecname innerwidth inode inode/device inodes
-inorderinformers inotify input input/output inputs insecure insecure-skip-tls-verify insecurely insecureskipverify insert inserting inserts
-inside inspect inspected inspecting inspection inspects inst install installation installed installing installs instance instances
-instancetype instantiate instantly instead instruction instrumentation insufficient int intact integer integers integration integrity
-intended intent intentcounters intentionally intents inter inter-process interactive interactivemode interceptor interested interface
-interface's interface_up_down_delays interfaceaddrs interfacename interfaces intermediate internal internalip internally internalservererror
-internaltraffic internet interpodaffinity interpodaffinityargs interpret interpretable interpreting interrupt interrupted interrupting
-interruption interruptions interrupts interval intervals into intorstring intree intrinsic introduced introducing introspect introspection
-intruder invalid invalid-address invalid-address-range invalid-bundle-archive invalid-dns-domain invalid-endpoint-name invalid-etcd-endpoint
-invalid-etcd-prefix invalid-firewall-port invalid-flag-file invalid-name invalid-node-setting invalid-port-range invalid-proxy
-invalid-registry invalid-subnet invalid-usage invalid-yaml invalidated invalidating invalidation invariant inverse-rules investigate
-investigation invisible invocation invocations invoke invoked invoker invoking io ioctl ioutil ip ip-literal ip_pref ip_vs ipaddress
-ipaddresspool ipallocator ipallocator-repair-controller ipam ipc ipconfiguration ipconfigurations ipfamiles ipfamilies ipfamily ipnet
-ipportvar ips ipset iptables iptables-legacy iptables-nft iptables-restore iptables-save iptablesdropbit iptablesmasqueradebit ipvar ipvs
-iqn irregular irrelevant is is-active is-enabled is-system-running is_changed is_declared_mount is_enabled is_managed is_mounted is_suspect
-isblocked ischeckedelsewhere iscomplete iscontroller iscsi iscsiadm iscsiinterface isgnu islearner islikelynotmountpoint ismnt isn't
-isnodeshuttingdownnow isnotmountpoint iso isolated isschedulableafterassignedpoddeleted isschedulableafterclaimchange
-isschedulableaftercsinodeupdated isschedulableafterpersistentvolumechange isschedulableafterpersistentvolumeclaimchange
-isschedulableafterpvcadded isschedulableafterstorageclassadded isschedulableaftertargetpodupdate isschedulableaftervolumeattachmentdeleted
-isset isshellsafe issue issued issuer issueruniqueid issues issuing istcp istime isunset isvalidcidrforlegacyfield isvalidipforlegacyfield
-isvolumereleased it it's item item's items iter iteration iterations iterator its itself iv jitter job job's jobs join joined joining joins
-joint journal journalctl journals jq json jsonfallbackencoder jsonpatch jsonpatchtype jsonpath jsonrpc jsontext judge judgement jump jumps
-junit just jwk jwks jwksuri jws jwt k kb kdf keep keep-alive keep_sessions_s keepalive keepalived keeping keeps kem kept
-kept-programs-outdated kernel kernel-limit-too-low kernel-module-missing kernel-too-old kernel-without-queue kernel/keys/root_maxbytes
-kernel/keys/root_maxkeys kernel/panic kernel/panic_on_oops kernels key key-only key-value key/cert key/certificate key_share keyctl keyed
-keyfile keyfunc keyid keyidhashlasttimestampsecondsmetriclabels keyidhashstatuslasttimestampsecondsmetriclabels keyidhashtotalmetriclabels
-keyindex keypair keypath keyring keyrootfunc keys keys-changed-during-backup keys-during-change keys-not-written keyset keysfunc keytype
-keyword keywords kib kid kill killall killallchildren killcontainer killed killing killpod kind klog kms kmsg kmutex knet know known
-known_hosts knownobjects knows kube kube-aggregator kube-apiserver kube-apiserver-serving kube-controller-manager kube-dns kube-firewall
-kube-iptables-hint kube-network-policies kube-prometheus kube-proxy kube-proxy-not-running kube-public kube-scheduler kube-services
-kube-system kube-system/coredns kube-system/kube-proxy kube-system/metrics-server kube-system/quorate-metrics kube-vip kube_apiserver_port
+fixes fixing fixture fixtures flag flag-rejected flagging flagnotexisterrormessagetype flags flags-based flagset flagz flannel flate
+flattened fleet flex flexvolume flight flipped float floating flock flocked floor flow flow-distinguisher flowschema flush flushed flushing
+folder folder/member folders follow followed follower followers following follows font for forbid forbidden force force-deleted
+force-new-cluster force-unsafe-io force_color forced forcefully forcibly forcing foreground forever forget forgetting forgot forgotten fork
+forks form form-action format formatbytes formats formatted formatting former former-authority-in-use former-timing-profile forms formulas
+forward forwarded forwarder forwarding forwards found founds four fourth fqdn fraction fragment frame frame-ancestors framer framework
+frameworkimpl framing free freed freelist freepages freepagescount frees freezer freezing frequency fresh from from_hex fromms
+fromunstructured front front-proxy frontend frozen fs fsck fsfreeze fsgroup fsid fsinfo fsmount fsnotify fsopen fspullrecordsaccessor
+fsstats fstat fstype fsverity fswatcher fsync fulfill fulfilled full fulllanesize fullpath fully func function functionality functions
+funlock further fuse future fuzzing ga gain gang gangscheduling gap garbage garp_group garp_master_delay gate gated gates gateway gather
+gatherallocatedstate gathered gauge gave gb gc gc'ing gce gclistresourceversion gcp general generalizedtime generalpredicates generate
+generated generatename generatepodsandboxconfig generating generation generations generator generic genericpleg genericworkload get
+getaction getaddressanddialer getallocatedpods getauthorizerattributes getbindvolumetoclaim getboottime getbykey getcert getcertificate
+getconfigforclient getconfigmap getconntrackmax getcontainerevents getcpuinfo getcpuvariant getcpuvariantfromarch getdefaultclass
+getdevicebindmountrefs getdevicemajorminor getdevicemountpath getent getfullcontainername getinfo getlogicalprocessorinformationex
+getloopdevice getmountrefs getnodelabels getnumaavailablememorynodeex getopenapitypeformat getosinfo getpeerresources getpod
+getpodcontainerstatuses getpodnodeallocatableresourcefootprint getpodtopologyhints getpreferredallocation getquantity getrootkeyforgroup
+gets getsecret getserviceaccounttoken getstorageaccountname getstream getsubids getter getting gettoken gettopologyhints
+getuniquevolumenamefromspec getusages getvolumename getwarningsforcidr getwarningsforip gib gid gid/uid gids git git-repo give given gives
+giving glibc glob global global_defs globaldefault globalmappath globalmappathuuid globalpdpath globals glog glyphs gnu go go-missing
+go-too-old goarch goattach goaway goes going golang gone good gorestful goroutine gossipport got gotten gpu gr grace graceful
+gracefuldeletequeue gracefully gracefulnodeshutdown gracefulnodeshutdownbasedonpodpriority graceperiod grafana grafana_dashboard
+grafanadashboard grant granted granted/updated grantpt grantvmgroupaccess graph graphbuilder great greater greather greeting grep group
+group's group-version group-version-resource group/kind group/version group/version/kind group/version/resource group_left groupid groupname
+groups groupversion groupversionkind groupversionkinds growing grows grpc grpc-gateway grub_cmdline_linux gt guaranteed guaranteedupdate
+guard guarding guess guests guide guides gv gvk gvks gvr gvs gzip h had hairpin hairpinmode half half-close half-closed-local halted halves
+hand hand-over handed handle handled handlepodsyncs handler handleroptions handlers handles handletransientacquire handletransientrelease
+handling handoff hands handshake handshaker handshakes handsize hanging hangs happen haproxy haproxy-keepalived hard hard-stop-after
+hardcapping hardened hardening hardlink hardware harm harmless harmlessnames has has_address has_log hasdedicatedimagefs hash hash's hashed
+hashes hashfamily hashing hashkv hashsize hasn't hasnode hasquotas hassynced haterm have haven't hdr head header header-only headers
+headless heal health health-checks-need-anonymous health_check healthcheck healthchecker healthchecknodeport healthcheckregistry healthinfo
+healthy healthydevices healthz healthzbindaddress healthzport heap hear heartbeat heartbeat-interval heartbeats heartbeatstate height held
+helloretryrequest helm helm-failed helm-missing helmreleases help helper helpers helpful here here-documents hex hexadecimal hidden hide
+hides hiding hierarchy high highavailability higher higher-versioned highest highlighted highly highthresholdpercent hijack hijacked
+hijacking hint hints histogram history hit hmac hns hold holder holderidentity holders holding holds hollow hollow-kubelet hollowkubelet
+honor honours hook hooks horizontal host host's host-clock-wrong host-cluster-file-invalid host-cluster-is-hosted host-cluster-keys-missing
+host-cluster-lab-missing host-cluster-not-highly-available host-cluster-unreachable host-cluster-unsuitable host-disk-slow
+host-has-another-name host-key-changed host-key-unknown host-key-unknown-behind-jump host-lacks-programs host-lock-failed host-lock-lost
+host-memory-small host-memory-strict host-name-not-resolved host-not-inspected host-not-surveyed host-package-missing host-port
+host-port-blocked host-reboots-itself host-swap-on host/path host_path hostcidr hosted hosted-address-not-assigned
+hosted-api-server-unreachable hosted-disruption-budget-missing hosted-endpoint-taken hosted-files-with-version hosted-namespace-terminating
+hosted-objects-left hosted-pods-not-replaced hosted-replicas-missing hosted-service-refused hosted-service-taken hostip hostname
+hostname-override hostnameoverride hostnetwork hostorfile hostpath hostport hostprocess hosts hosts-have-hosted-clusters hosts-not-left
+hosts-not-ready hot hour hourms hours housekeeping how however hpa hpack html http http-check http-keep-alive http-probe http-request
+http_proxy httpchk httperror httpget httpreadseeker httprequest https https_proxy httpstream httptest hub huge hugepage hugepages
+hugepagesizes hugetlb humanizeduration humanizepercentage hunk hybrid hypervisor hyphens i i/o icon id id's id-token id_token id_tokens
+identical identifier identifiers identifies identify identity identityleaselabelselector idle idmap idmapped ids idtype idx idx-pluginname
+if iface ifnotpresent ignorable ignore ignored ignorehint ignores ignorestorereaderrorwithclusterbreakingpotential ignoring ill-formed
+illegal illegally image image-archive-invalid image-for-other-processor image-in-use image-name-ambiguous image-needs-debian
+image-not-loaded image-not-pulled image-of-system image-source-unknown image-store-damaged image-without-name image_pull_progress_timeout
+imagecreate imagedelete imagefs imagefsinfo imagegchighthresholdpercent imagegclowthresholdpercent imagemaximumgcage imageminimumgcage
+imagepullcredentialsverificationpolicy imagepulledrecord imagepulledrecords imagepullintent imagepullintents imagepullpolicy imagerecords
+imagerepository images images-differ-on-machine imagestatus imageupdate imagining imds img-src immediate immediately immutable immutable_fl
+impact impersonating impersonation implausibly implement implementation implemented implements implies import important imported imports
+impossible impractically improperly in in-cluster in-flight in-memory in-place in-process in-tree in_folder in_namespace in_use inaccessible
+inaccurate inactive inaddr_any inappropriate inception include included includes includesubdomains including inclusive incluster
+inclusterconfig incoming incomparable incompatibility incompatible incomplete incompletepodgrouppods inconceivable inconclusive
+inconsistency inconsistent incorrect incorrectly increase increased increasing increment incremental indent indentation indents independent
+index index-based indexdir indexer indexerfunc indexes indexkeys indexname indicate indicated indicating indices individual ineffective
+inefficient inet infeasible infer inferred infinity inflight inflights info infobuffersize information informational informer informer's
+informer-based informer/reflector informers infos ingest ingress ingressclasses ingressip inhibit inhibit_on_failure inhibitdelaymaxsec
+inhibitdelaymaxusec inhibitlock inhibitor inhibitpolicymapping init initconfiguration initcoverage initevents initial initial-cluster
+initialeventsendbookmark initialised initialization initialize initializeclaimsize initialized initializer initializewrite initializing
+initially initiated initiating initparams inject injecting injection injects inline inlined inlinemanifests inner innervolumespecname
+innerwidth inode inode/device inodes inorderinformers inotify input input/output inputs insecure insecure-skip-tls-verify insecurely
+insecureskipverify insert inserting inserts inside inspect inspected inspecting inspection inspects inst install installation installed
+installing installs instance instances instancetype instantiate instantly instead instruction instrumentation insufficient int intact
+integer integers integration integrity intended intent intentcounters intentionally intents inter inter-process interactive interactivemode
+interceptor interested interface interface's interface_up_down_delays interfaceaddrs interfacename interfaces intermediate internal
+internalip internally internalservererror internaltraffic internet interpodaffinity interpodaffinityargs interpret interpretable
+interpreting interrupt interrupted interrupting interruption interruptions interrupts interval intervals into intorstring intree intrinsic
+introduced introducing introspect introspection intruder invalid invalid-address invalid-address-range invalid-bundle-archive
+invalid-dns-domain invalid-endpoint-name invalid-etcd-endpoint invalid-etcd-prefix invalid-firewall-port invalid-flag-file invalid-name
+invalid-node-setting invalid-port-range invalid-proxy invalid-registry invalid-subnet invalid-usage invalid-yaml invalidated invalidating
+invalidation invariant inverse-rules investigate investigation invisible invocation invocations invoke invoked invoker invoking io ioctl
+ioutil ip ip-literal ip_pref ip_vs ipaddress ipaddresspool ipallocator ipallocator-repair-controller ipam ipc ipconfiguration
+ipconfigurations ipfamiles ipfamilies ipfamily ipnet ipportvar ips ipset iptables iptables-legacy iptables-nft iptables-restore
+iptables-save iptablesdropbit iptablesmasqueradebit ipvar ipvs iqn irregular irrelevant is is-active is-enabled is-system-running is_changed
+is_declared_mount is_enabled is_managed is_mounted is_suspect isblocked ischeckedelsewhere iscomplete iscontroller iscsi iscsiadm
+iscsiinterface isgnu islearner islikelynotmountpoint ismnt isn't isnodeshuttingdownnow isnotmountpoint iso isolated
+isschedulableafterassignedpoddeleted isschedulableafterclaimchange isschedulableaftercsinodeupdated isschedulableafterpersistentvolumechange
+isschedulableafterpersistentvolumeclaimchange isschedulableafterpvcadded isschedulableafterstorageclassadded
+isschedulableaftertargetpodupdate isschedulableaftervolumeattachmentdeleted isset isshellsafe issue issued issuer issueruniqueid issues
+issuing istcp istime isunset isvalidcidrforlegacyfield isvalidipforlegacyfield isvolumereleased it it's item item's items iter iteration
+iterations iterator its itself iv jitter job job's jobs join joined joining joins joint journal journalctl journals jq json
+jsonfallbackencoder jsonpatch jsonpatchtype jsonpath jsonrpc jsontext judge judgement jump jumps junit just jwk jwks jwksuri jws jwt k kb
+kdf keep keep-alive keep_sessions_s keepalive keepalived keeping keeps kem kept kept-programs-outdated kernel kernel-limit-too-low
+kernel-module-missing kernel-too-old kernel-without-queue kernel/keys/root_maxbytes kernel/keys/root_maxkeys kernel/panic
+kernel/panic_on_oops kernels key key-only key-value key/cert key/certificate key_share keyctl keyed keyfile keyfunc keyid
+keyidhashlasttimestampsecondsmetriclabels keyidhashstatuslasttimestampsecondsmetriclabels keyidhashtotalmetriclabels keyindex keypair
+keypath keyring keyrootfunc keys keys-changed-during-backup keys-during-change keys-not-written keyset keysfunc keytype keyword keywords kib
+kid kill killall killallchildren killcontainer killed killing killpod kind klog kms kmsg kmutex knet know known known_hosts knownobjects
+knows kube kube-aggregator kube-apiserver kube-apiserver-serving kube-controller-manager kube-dns kube-firewall kube-iptables-hint
+kube-network-policies kube-prometheus kube-proxy kube-proxy-not-running kube-public kube-scheduler kube-services kube-system
+kube-system/coredns kube-system/kube-proxy kube-system/metrics-server kube-system/quorate-metrics kube-vip kube_apiserver_port
 kube_control_plane kube_coverage_flush_interval kube_encrypt_secret_data kube_feature_gates kube_kubeadm_apiserver_extra_args kube_network
 kube_network_plugin kube_node kube_oidc_url kube_pods_subnet kube_proxy_mode kube_proxy_remove kube_service_addresses kube_version
 kube_vip_address kube_vip_enabled kubeadm kubeadm-config kubeadm-failed kubeadmconfig kubeapiburst kubeapiqps kubeclient kubeconfig
@@ -349,44 +351,44 @@ learnersnext learns lease lease-expired leasecandidate leasecandidateinformer le
 leaseinformer leasems leases leasingkv least leastconn leave leaves leaving left left-machine-refuses left-machine-runs
 left-machine-unreachable leftmost leftovers leftwidth legacy legacy_token_tracking_controller len length lengths lenient less lessor let
 lets letter letters level levels lf lib liberation libnginx-mod-stream libraries library librarypath life lifecycle lifetime light like
-likely limit limited limitedswap limiter limiting limitrange limits line linearizable linearized lineending lines linesabove linetype
-lingering link link-local linkbeat_interfaces linkbeat_use_polling linkname linkpath links linux linux-image-generic linux-required list
-list/index listaction listallallocateddevices listandwatch listcollection listcontainers listcontainerstats listed listen listen-client-urls
-listen-metrics-urls listener listeners listening listenpacket listens lister listimages listing listmachines listmeta listmetricdescriptors
-listmodels listoptions listpods listpodsandbox listpodsandboxmetrics listpodsandboxstats listresourceversion lists listset listtype literal
-literals little live livelock liveness lladdr lo load load-balancer-address-unreachable load-client-ended load-client-start-failed
-loadbalance loadbalancer loadbalancer_apiserver loadbalancer_apiserver_localhost loadbalancerip loadbalancers loadbalancersourceranges
-loaded loader loading local local-path local-path-provisioner localapiendpoint localavailability localdiscoverycacheinvalidation
-localdiscoverycacheticker localdiscoveryinfocache locale localendpoints localhost localhostprofile localhostref locally
-localstoragecapacityisolationfsquotamonitoring localvolume locate location locations lock lock-credentials-invalid lock-options-invalid
-lock-store-unreachable lock-store-unsupported lock-type locked locked-to-default lockfile locking locks log log-file-age log-file-size
-log-hash log-health-checks log-uri logged logger loggers logging logic login logind loglevel logoutput logs long long-running longer longest
-longestms longrunning look look_ms looked looked-up looking looks lookup lookupgroup lookupgroupid lookupid loop loopback lose loses losetup
-losing loss losses losslessly lossreason lost lost/stopped lot low lower lower-case lowercase lowercasing lowerdir lowerdir's lowered lowers
-lowthresholdpercent lru ls lsattr lstat lt lua-load luac lun m mac machine machine-at-other-address machine-boot-timed-out
-machine-disk-too-small machine-exists machine-not-answering machine-not-rebooted machine-not-stopping machine-of-another-cluster
-machine-outside-subnet machine-outside-zone-subnet machine-port-unreachable machine-unreachable machine-would-not-start machineaddress
-machineindex machines machines-not-in-file machines-without-zone machinesubnet macos made madvise magic mail mailer main mainpid maint
-maintains maintenance maintenance-mode maintenance/defragment maintenance/status major major/minor major/minor/patch majority make
-make-mirror makecache makedevicemountpath makeloopdevice makes making malformatted malformed malfunctional malicious malloc man manage
-managed managedfields management manager managers manages mandatory manifest manifest-based manifestdigestspath manifests
-manifests-partly-taken-back manifests-taken-back manipulating manual manually many many-etcd-members map mapdevice mappable mappath mapped
-mapper mapping mappings mappoddevice maps mark mark-control-plane markdown marked marker marking markremountrequired marks
+likely limit limitation limited limitedswap limiter limiting limitrange limits line linearizable linearized lineending lines linesabove
+linetype lingering link link-local linkbeat_interfaces linkbeat_use_polling linkname linkpath links linux linux-image-generic linux-required
+list list/index listaction listallallocateddevices listandwatch listcollection listcontainers listcontainerstats listed listen
+listen-client-urls listen-metrics-urls listener listeners listening listenpacket listens lister listimages listing listmachines listmeta
+listmetricdescriptors listmodels listoptions listpods listpodsandbox listpodsandboxmetrics listpodsandboxstats listresourceversion lists
+listset listtype listwatcher literal literals little live livelock liveness lladdr lo load load-balancer-address-unreachable
+load-client-ended load-client-start-failed loadbalance loadbalancer loadbalancer_apiserver loadbalancer_apiserver_localhost loadbalancerip
+loadbalancers loadbalancersourceranges loaded loader loading local local-path local-path-provisioner localapiendpoint localavailability
+localdiscoverycacheinvalidation localdiscoverycacheticker localdiscoveryinfocache locale localendpoints localhost localhostprofile
+localhostref locally localstoragecapacityisolationfsquotamonitoring localvolume locate location locations lock lock-credentials-invalid
+lock-options-invalid lock-store-unreachable lock-store-unsupported lock-type locked locked-to-default lockfile locking locks log
+log-file-age log-file-size log-hash log-health-checks log-uri logged logger loggers logging logic login logind loglevel logoutput logs long
+long-running longer longest longestms longrunning look look_ms looked looked-up looking looks lookup lookupgroup lookupgroupid lookupid loop
+loopback lose loses losetup losing loss losses losslessly lossreason lost lost/stopped lot low lower lower-case lowercase lowercasing
+lowerdir lowerdir's lowered lowers lowthresholdpercent lru ls lsattr lstat lt lua-load luac lun m mac machine machine-at-other-address
+machine-boot-timed-out machine-disk-too-small machine-exists machine-not-answering machine-not-rebooted machine-not-stopping
+machine-of-another-cluster machine-outside-subnet machine-outside-zone-subnet machine-port-unreachable machine-unreachable
+machine-would-not-start machineaddress machineindex machines machines-not-in-file machines-without-zone machinesubnet macos made madvise
+magic mail mailer main mainpid maint maintains maintenance maintenance-mode maintenance/defragment maintenance/status major major/minor
+major/minor/patch majority make make-mirror makecache makedevicemountpath makeloopdevice makes making malformatted malformed malfunctional
+malicious malloc man manage managed managedfields management manager managers manages mandatory manifest manifest-based manifestdigestspath
+manifests manifests-partly-taken-back manifests-taken-back manipulating manual manually many many-etcd-members map mapdevice mappable
+mappath mapped mapper mapping mappings mappoddevice maps mark mark-control-plane markdown marked marker marking markremountrequired marks
 markvolumeasuncertain marshal marshaled marshaling marshaljson marshalling mask masked masquerade master master-count masters match
-matchancestorshortcircuit matchcondition matched matcher matches matchfields matching matchlabelexpressions matchnum materializes math max
-max-allowable-numa-nodes max-endpoints-per-slice max_age max_auto_priority max_concurrent max_idle_conns maxconn maxelem
-maxendpointspersubset maxfiles maximum maxinterval maxitems maxlength maxopenfiles maxparallelimagepulls maxpathlen maxpods maxproperties
-maxsize maxskew maxsurge maxtries maxunavailable maxversion maxwaitforunmountduration maxwatchtimeout may maybe mb mean means meant meantime
-meanwhile measure measured measurement measurements measures measuring media media-type medians mediatype mediatypesubtype mediatypetype
-medium meet mem member member's memberhash memberid members members_removed membership memcg memory memory-backed memory-too-small
-memoryaccounting memorymanager memoryqos memoryreservationpolicy memorystats memoryswapbehavior memorythresholdnotifier
+matchancestorshortcircuit matchcondition matchconditions matched matcher matches matchfields matching matchlabelexpressions matchnum
+materializes math max max-allowable-numa-nodes max-endpoints-per-slice max_age max_auto_priority max_concurrent max_idle_conns maxconn
+maxelem maxendpointspersubset maxfiles maximum maxinterval maxitems maxlength maxopenfiles maxparallelimagepulls maxpathlen maxpods
+maxproperties maxsize maxskew maxsurge maxtries maxunavailable maxversion maxwaitforunmountduration maxwatchtimeout may maybe mb mean means
+meant meantime meanwhile measure measured measurement measurements measures measuring media media-type medians mediatype mediatypesubtype
+mediatypetype medium meet mem member member's memberhash memberid members members_removed membership memcg memory memory-backed
+memory-too-small memoryaccounting memorymanager memoryqos memoryreservationpolicy memorystats memoryswapbehavior memorythresholdnotifier
 memorythrottlingfactor mems memtotal merge merged mergepgids merging message messageexpression messages met meta metadata metallb
 metallb-not-ready metallb-system metallb-system/controller metallb-system/quorate metallb_enabled metallbnamespace metanamespacekeyfunc
 metapageid metastore meth method methods metric metricdescriptors metrics metrics-not-enabled metrics-not-possible metrics-not-scraped
 metrics-not-served metrics-server metrics-token-missing metricsbindaddress metricvaluelist mib mid-air middle middlebox might migratable
 migrate migrated migrating migration migrator milli milli-value millicores milliseconds mime-type min minage minavailable
-mincompatibilityversion mincount mingroupcount minify minimal-server-version minimum mininterval minitems minlength minmatchnum minor
-minority minproperties minreadyseconds minsize minus minute minutes minversion minwatchtimeout mirror mirrored mirroring
+mincompatibilityversion mincount mindomains mingroupcount minify minimal-server-version minimum mininterval minitems minlength minmatchnum
+minor minority minproperties minreadyseconds minsize minus minute minutes minversion minwatchtimeout mirror mirrored mirroring
 mirroring-concurrent-service-endpoint-syncs mirroring-max-endpoints-per-subset mirrors misalignments misbehaving misconfiguration
 misconfigured misformatted mismatch mismatched mismatches mismatching misplaced miss missed missing missing-field misspelt mistakes misuse
 mitm mix mixed mkdir mkfifo mkfs mktemp mlock mlock/munlock mmap mmdebstrap mnt mock mod mode model models modes modification modifications
@@ -420,237 +422,238 @@ nodeinfo nodeinformer nodeinfos nodeip nodeipam nodeips nodeleasedurationseconds
 nodelocalloadbalancing nodelogquery nodematches nodename nodenetworkunavailable nodepath nodeport nodeportaddresses nodeports
 nodeprepareresources nodeprepareresourcesrequest nodeprepareresourcesresponse nodepublishvolume nodeready noderegistration
 noderesourcesbalancedallocationargs noderesourcesfitargs nodes nodeselection nodeselectionperdevice nodeselector nodeselectorterms
-nodestagesecretref nodestagevolume nodestatusmaximages nodestitle nodestoupdatestatusfor nodeswap nodesyncservice nodetomember nodetree
-nodeunprepareresource nodeunprepareresources nodeunprepareresourcesrequest nodeunprepareresourcesresponse nodewatchresources nodiscard
-noerror noise nomad nominated nominator non non-advancing non-alignment non-allocated non-answer non-assignable non-attachable
-non-authoritative non-blocking non-body non-boolean non-bound non-breaking non-change non-closed non-conflicting non-connect non-consecutive
-non-data non-default non-directory non-empty non-error non-exist non-existent non-existing non-exited non-fatal non-freelist non-global
-non-group non-handshake non-hijacker non-hostprocess non-ignored non-in non-increasing non-integral non-joint non-json non-kernel non-keys
-non-lowercase non-matching non-negative non-nil non-node non-normalized non-numeric non-open non-owned non-pod non-podgroup non-pointer
-non-pointer/non-omitempty non-production non-pv non-pvc non-recursive non-resource non-reverse non-root non-running non-sizer non-snap
-non-socket non-streaming non-string non-success non-successful non-systemd non-tcp non-terminal non-terminated non-vac non-valid
-non-waitstatus non-windows-layer non-writable non-zero nonblocking nonbody nonce nondeterministic none nonempty nongorestful nonmutatingchan
-nonresourceurls nonroundtrippableinternaltypes nonstructuralschemaconditioncontroller nonzero noop noopexpandablevolumeplugininstance
-nopreempt nor normal normalize normalized normalizeplacementscore normalizing normally noschedule nospace noswap not not-found not-initial
-not-ready notaints notation note notes notfound notfoundhandler nothing nothing-provides-services nothing-to-keep notice noticed notices
-notification notifications notified notifier notifies notify notify_fifo notify_socket notifying noto notready notreadytaint
-notreadytoleration now nowms nowork nproc nput/output nr nrestarts nri nri-adjust nri-adjusted nri/runtime ns nsenter nsid ntfs nud nul null
-null-io num numa numanode number numbers numeric numerical numerically numericstring nvidia o o_append o_path oauth obj object object's
-objectid objectmeta objects objects-deleted objects/label objectselector objecttype observation observations observe observed
-observed-name-taken observedmanager observer observes observing obsolete obtain obtaining occupied occupying occur occurred occurs oci
-ociname octets od odd of ofdlockfile ofdtrylockfile off offer offered offers official officially offset often oid oidc oidc-client-id
-oidc-issuer-url ok old old-config-file old-kubernetes-version old/new olddata older oldest oldline oldobj oldobject oldrevision omit omits
-omitted on on-going on-marked-down onadd once onconfig ondelete ondriveradd ondriverdelete one one-processor one-required ones ongoing
-onheartbeatfailure online online-cpus onlink only onpodsandboxready onstartedleading onstoppedleading onto onupdate oo oom oom_score_adj
-oomscore oomscoreadj oomwatcher op opaque opaquesigner open openapi openapiconfig openapitest openatindex opened openid openidconnect
-opening opens openssh openssl opentelemetry openwalfiles operate operated operates operating operating-system-not-tried
-operating-system-unsupported operation operations operator operators opportunisticbatch opt optimal optimistically optimisticput optimized
-option optional optionally options opts or order ordered ordering ordinary organization orgs orig origin original originms orphan
-orphandependents orphaned orphaning os os-release os/signal osandversion ot other other-lab-running other-use other-zone-drained others
-otheruse otherwise otherzones our ours out out-of-date out-of-range out-of-service outage outages outcome outdated outer outgoing outlast
-output outside outstanding over over-write overall overcommit overdue overflow overflows overhead overlap overlapped overlapping overlaps
-overlay overload overloaded overloading overridden override override_path overrides overriding overshot oversized overwrite overwritten own
-own-encryption-in-use own_in own_pids owned owner owner-has-mirrors owner-verifies-images ownerref ownerreference ownerreferences ownerrefs
-owners ownership owns p p_pidfd pa pace pacemaker pack package package-manager-locked package_is_installed packages packages-not-updated
-packet packet-size-differs packetqueue packets packetsoutbounddiscarded packetsoutbounderrors packetsreceiveddiscarded packetsreceivederrors
-packetsreceivedpersecond packetssentpersecond pad padded padding page pageid pages pagesize paginated pair pairname panic panic'd
-panic-reason panicked panicking panicrangestate parallel parallelism param parameter parameternotfoundaction parameters paramkind paramref
-params parent parent's parent-owned parenthetical parentobject parents parse parse_revision parsebytes parsecertificate parsed
-parseecprivatekey parseint parsemultipartform parsepkixpublickey parser parsers parsewalname parsing part part-needs-one-subnet partial
-partialobjectmetadata partialobjectmetadatalist partialpath partition partitionable partitioned partly parts party pass passed passes
-passing passphrase passwd password password-kept passwordless passwords past paste pasted-text patch patch-rejected patched patches patching
-patchoptions patchpvcstatus path pathisdevice paths pattern patterns pause paused payload pc pci pcie pconn pd pdb pec peek peer peer's
-peer-aggregated peer-identity-lease peer-transport-security peer/client/metrics peer_endpoint_controller's peercertsans peerport peers
-peerurl peerurls pem pem-encoding pending pendingexpiration people per per-version percentage percentile perf perf_event_open perform
-performance performed performing perhaps period periodic perl permanent permanently permission permissions permit permitted persist
-persistconn persisted persistence persistent persistentvolume persistentvolumeclaim persistentvolumecontroller persistentvolumesource
-persistiscsi person pflag pgid pgids pgrep phase phases phrase physical pick picked pid pidfd pidfd_open pidfd_send_signal pidof pids
-pidstatus pieces pin ping pings pinned pinned-namespaces pinning pins pipe pipeline pipelines pipelining pipes pkg pki pkill place
-placeholder placement placement's placementcyclestate placementfeasible placementfeasibleplugin placements placementscore places placing
-plain plainhttp plan plan-outdated plane planes planned platform platforms plc please pleg plugged plugin plugin's plugin-error
-plugin/volume plugininfo pluginname plugins plural pod pod's pod-budget-never-met pod-budget-not-met pod-cannot-reach-api
-pod-cannot-reach-pod pod-cannot-reach-service pod-level pod-not-recreated pod-subnet-too-small pod-with-several-budgets pod_lines pod_logs
-pod_sandbox_id podbase podcertificate podcertificateprojection podcertificaterequest podcertificaterequests podcidr podcidrs
-poddisruptionbudget poddisruptionbudgets podexistsinvolume podfrom podgc podgroup podgroupassignments podgrouppostfilter
-podgroupresourceclaim podgroups podgroupstatedata podgrouptemplate podgrouptemplates podid podinfo podlevelresourcemanagers podlister
-podlogsdir podlogsdirectory podlogsquerysplitstreams podman podname podnamespace podnetworkcidr podreadytostartcontainers podresourceclaim
-podresources pods pods-cannot-reach-endpoint pods-held-by-silent-node pods-not-ready-again pods-return-to-node pods-without-controller
-podsanbox podsandbox podsandboxstats podsandboxstatus podsecurity podsecurityconfiguration podsecurityregistry podsgetter podspecextractor
-podspercore podstatus podsubnets podtopologyspreadargs poduid point pointer pointers points policies policies-need-routed policy policy's
-policy-takes-effect poll polling pollinterval pollintervalms polls pong pool pool-holds-other-cluster-address pool-holds-used-addresses
-pool-outside-subnet pool_name pools pop poparray popbatch popobject popped populate populated populating population populator port
-port-in-use port-in-use-here portal portals portforward portmappings portrange portrangevar ports portworxvolume pose position positive
-posix_openpt possibilities possible possibly post post-create post-start post-stop post-sync post-termination post-timeout post-update
-post-upgrade postfilter posting postponed poststarthook poststarthooks potential potentially power powered powers pprof pre-allocate
-pre-allocated pre-bound pre-candidate pre-connected pre-create pre-existing pre-installed pre-loaded pre-populated pre-release
-pre-release/metadata pre-resize pre-resize-capacity pre-shutdown pre-tls pre-update pre-vote pre_shared_key preallocate prealpha prebind
-prebindpreflight precalculated precedence preceding precondition preconditions predicate predicted prediction predictions preempt preempted
-preempting preemption preemptionpolicy preemptoff preemptor preempts preenqueue pref preface prefer preferably preference preferences
-prefernoschedule preferred preferredaffinityterms preferredantiaffinityterms preferring prefetch prefilter prefix prefix_lines prefixed
-prefixes preflight preliminary preload prematurely preparation prepare prepared prepareforshutdown prepareobjectforstorage preparing prepend
-prequeueinghint prequeueinghintfn prerelease prerelease/build prescore prescorestate presence present presented presents preserved
-preserving presetenv preshutdown preshutdownhook preshutdownhooks pressure prestartcontainer prestop pretty prevent prevents previous
-previously primary prime primitive print print-value-only print_mount_command printablestring printed printer printf printing prints prior
-prioritized priority priorityclass prioritylevelconfiguration private privateaddress privateannotationsgetter privatekey privileged
-privileges probably probe probe-invalid probe-level probe-not-answering probe-pod-not-ready probed probename probenamespace probeobject
-probeport prober probes probing problem problemdata problems proceed proceeding process processed processes processing processor
-processor-type-differs processorlistener processors processpreemption processstate processvolumesinuse procmount procs prod produce produced
-production profile profile-needs-machines profile-partly-replaced profiles profiletype profiling program program-differs-from-files
-programmer programming programs programs-missing progress progressnotify project projected projection projections prometheus
-prometheus-config-exists prometheus-exporter promised promises promote promoted promoting promotion prompt proof prop propagate propagated
-propagation proper properly properties property proposal proposed props protect protection protects proto protobuf protocol protocols
-prototype prove proven proves provide provided provider providerid providers provides providing provision provisionable provisionclaim
-provisionclaimoperation provisionclaimoperationexternal provisioned provisioner provisioning proxier proxies proxy proxy-cert-file
-proxy-key-file proxy-url proxy_connect_timeout proxy_pass proxy_timeout proxying proxymodes proxyserver prune pruned pruner pruning pseudo
-psi psk pskbinders ptr ptrsliceupdate pty public public-key public/private publicaddress publickey publish published publisher publishes
-publishing pull pulled pullimage pulling pulls punctuation punycode pure-iptables purge purpose purposes push pusharray pushed pushing
-pushobject put put_parts putidleconn puts putting pv pv's pvc pvcinformer pvcs pvinformer pvname pvs pwd q qname qos qps qs qualified
-quantities quantity quantity's quarter queried queries query query_copy querying queue queued queueing queues queuesetconfig queueskip
-queuesort queuing queuingconfiguration quic quic_transport_parameters quiet quorate quorate-backup quorate-defragment quorate-drill/canary
-quorate-drill/none quorate-metrics-collect quorate-preflight quorate-system quorate-system/probe quorate_api_gate quorate_cache
-quorate_certificate_life quorate_component_ready quorate_debian_keyring quorate_debian_mirror quorate_drift_steps quorate_endpoint_ready
-quorate_etcd_checks quorate_etcd_gate quorate_fencing_token quorate_machine_reachable quorate_nginx_checks quorate_operation_running
-quorate_place quorate_registries quorum quot quota quota-backend-bytes quota/period quotaaccessor quotaconfiguration quotamonitor quotas
-quote quoted quoted-string quotes quoting r r/o race rack radius raft raftattributes rafthttp raise raised raising ram ran rancher rand
-random randomization range range_end rangekeys ranges rangestream ranked ranking rate ratelimiter rates rather ratio raw raweffect
-rawextension rawkubeconfigloader rbac rc rcode rdnsequence rdp-cookie rdt re-allocate re-configuration re-configured re-creating re-delete
-re-enabled re-evaluating re-filter re-filtered re-hash re-hashing re-marking re-queuing re-register re-run re-sync re-syncing re-used
-re-verification reach reachable reached reaches reaching reactor read read-only read-write read/write read_timeout readable readcloser
-readdir reader readerat readers readindex readiness reading readint readlink readlooppeekfaillocked readme readmetaheaders readonly
-readonlyleasebased readonlyoption readonlyport readpage readpageandhwmsize reads readverbs readwalnames readwrite readwriteoncepod ready
-ready-file readycondition readyz real real-time real_server realfifo reallocate really realm realpath reap reaping reapplyhandling reason
-reasoncode reasons reassign rebalancing rebase rebinding reboot reboot-not-survived reboot-refused reboot-stops-service reboot_time rebooted
-reboots reboottime rebuild rebuilding recbytes receive received receiver receives receiving recent recently recentlydeletedgvs recheck
-rechecking recipe recipient reclaim reclaimvolume recognise recognised recognises recognize recognized recommend recommended
-recommendedpluginorder reconcile reconcile-protected reconcile-sync-loop-period reconciled reconciler reconcilestate reconciliation
-reconciling reconfigure reconnect reconnected reconnecting reconnection reconstruct reconstructed reconstructing reconstruction record
-record-damaged record-not-written record-version-unsupported recorded recorder recording records recover recoverable recovered
-recovered/added recovering recovers recovery recreate recreated recreating recreation recurring recursing recursive recursively recv recvfd
-recvmsg recyclable recycle recycled recycler recyclevolumeoperation recycling redefined redirect redirecting redirects redispatch reduce
-reducing redundancy redundant reestablishstreamandresendbuffer reevaluate ref refcount refer reference referenced references referencing
-referral referred referrer referrers referring refers reflect reflector reformat reformatarray reformatobject refresh refresh-token
-refreshing refs refuse refused refuses refusing regard regenerating regex regexp region regionality regions register registered
-registerflagcompletionfunc registergateway registering registerplugin registrar registration registrations registries registry registryburst
-registryconfiguration registrypullqps regresses regular regularly rehearsal rehearse reimport reinitializing reinstalled reject rejected
-rejecting rejection rejections rejects rejoin relabel related relationship relative relax relay release released releases releasesport
-releasing relevant reliable relist relisting reload reloaded reloading remain remaining remains remap remapping remark remedy remembers
-remote remoteavailability remotecommand remotes removal removal-leaves-even-members removal-of-last-machine remove remove-etcd-member-phase
-remove_chains remove_pod_interfaces removecontainer removed removedapis removedmember removeimage removeloopdevice removemappath
-removeorphanfinalizer removepod removepodsandbox removeprojectid removes removestalestate removestreams removevolumefromreportasattached
-removing rename renamed renaming rendered renegotiation renew renewdeadline renewed renewing renews renice reopen reopencontainerlog repair
-repaired repairing repairs repairtime repeat repeatable repeated repeats repel replace replaced replacedall replacedallinfo replacement
-replacement-is-down replacements replaces replacing replica replicas replicaset replicasets replicate replicated replication
-replicationcontroller replied reply repo repo/name repo_uri repopulate repoquery report reported reportedly reporter reporting reports
-repositories repository repository/tag represent representable representation represented request request-header
-request-header-client-ca-file request-not-sent request_method request_uri requested requestheader-client-ca-file requestid requestinfo
-requesting requestments requests requestwatchprogress requeue requeued requeueing requeuing require required requiredaffinityterms
-requiredantiaffinityterms requiredduringschedulingignoredduringexecution requireexplicitpolicy requirement requirements requires requiretty
-reregistering rerouted res res_ninit res_nsearch rescale rescaled rescheduling resending reservation reserve reserve_bytes reserved
-reserved-cpus reservedsystemcpus reserves reserving reset reset-failed resetdetachrequesttime resetfieldsfilterstrategy resetfieldsstrategy
-resets resetting resizable resize resized resizes resizestatus resizing resolution resolv resolv-conf resolve resolved resolver
-resolver-prefix resolver-ttl resolverconf resolvers resolves resolving resoruce resource resource's resource-agents resource-stickiness
-resource/name resource/subresource resourceanalyzer resourceattributes resourceclaim resourceclaims resourceclaimstatuses
-resourceclaimtemplate resourcediscoverymanager resourceexhausted resourcelock resourcemanager resourcemetric resourcenames
-resourcepoolstatusrequest resourcepoolstatusrequests resourceprefix resources resourcesizeestimator resourceslice resourceslices
-resourceversion resourceversionmatch respond responded responding responds response response-incomplete response-timed-out
-responseheaderwriter responses responsewriter responsive rest restart restart-not-survived restart-unfinished restartable
-restartallcontainers restartcount restarted restarting restartnode restarts restclient restful restmapper restmapping restoptions restore
-restore-incomplete restore-unfinished restored restorepod restorepodrequest restores restoring restrict_oom_score_adj restricted
-restrictions restricts result resulted results resume resumed resumes resuming resurrect resync resynccheckperiod resynced resyncing
-resyncperiod ret retain retained retaining retainkeys retried retries retrieve retrieved retrieving retry retry-after retryable retrying
-retryperiod retrywatcher return returned returning returns reuse reused reuses reusing rev reverification reverse reverseproxy revert
-revert-meta-page reverted reverting reverts review revision revisions revocationtime revoke revoke-permission revoke-role revoked revoking
-rewind rewrite rewrites rewriting rewritten rf-kill rfc rfs rhel right rights rise risk risks risky rlimit rlimit-nofile rm rnd rnd-nest ro
-robin role role-cannot-be-taken role-in-one-zone role-unused-when-hosted rolebinding roles roll rollback rollbackto rolled rolling
-rollingupdate rollout rollout-gate-not-met rollout-stopped rollouts rolls room root-ca-file root-filesystem-failed root-required root_path
-rootdir rootdirectory rootfs rootfs-diff rootfs-propagation roothash rootless rootlesscontrolplane rootpath roots rotate rotate-ca
-rotate-key rotated rotatekubeletservercertificate rotating rotation rotation-unfinished round round-trip round-tripper rounding roundrobin
-rounds roundtrip roundtripper route routecontroller routed router router-id-in-use router_id routers routes row rows rpc rpcbind rpm rr
-rrsig rs rsa rsc_defaults rses rshared rst rstatus rsync rule rule_files rules ruleset run run-directory-in-use runallsiblings runasnonroot
-runasuser runc runc-binary runc-systemd-cgroup rune runner running runningpod runonce runpodsandbox runprebindplugins runprobe runs runtime
-runtime-config runtime-only runtime-spec runtimeclass runtimeclass's runtimeconfig runtimeconfigresponse runtimehandler rununtilstdincloses
-runxfsquotacommand rv rw rx s saddr safe safely safety said salt same same-host-twice same-node same-zone sample sampler samples sampling
-san sanboxid sandbox sandbox_unknown sandboxer sandboxes sandboxexit sandboxid sanity sans sarif satisfied satisfy save saved
-saved-record-damaged saved-record-too-new savedcondition saves saving saw says sb sc scalar scale scaled scaling scan scanned scanning sched
-schedulable schedule scheduled scheduler scheduler-enforced schedules scheduling schema schemaerror schemaitem schemas scheme scms scope
-scoper scopes score scored scores scoring scrape scrape_configs scraping scratch scratchdir script script-src script_user scripts
-scripts/generate-docs scripts/test scroll scsi scsi-subsystem search searched searching searchpath seats sec sec-fetch-site sec/c
-seccertificatecreatewithdata seccomp seccomp-profile seccompprofile second secondary secondarynodeip secondaryservicecidr seconds secret
-secret-based secret-missing secret-not-rewritten secretbox secretname secretplaceholder secrets secrets-not-encrypted secretswriter section
-sectionkind sections secure secure_path securely security securitydefinitionsitem sed see seed seek seek_data seek_hole seeker seem seems
-seen sees segment segmentation segments segoe seldom select selectable selected selectednode selecting selection selector selectors selects
-selectwalfiles self self-addressed self-signed selflink selfmatchnum selfsignedcertvalidity selinux selinux-enforcing selinuxcategoryrange
-semantic semantics semaphores semicolon semicolons semver send sender sending sendinitialevents sends sendsessionticket sendtargets sense
-sensitive sent sentence sentinel sep separate separated separately separator seq seq-nest sequence sequential serial serialise serializable
-serialization serialize serialized serializeimagepulls serializer serializers serializing serialnumber series serve serve_stale
-serve_stale_policy served servehttp server server's server-fin server-side server_name server_protocol servercertsans serverhello serverid
-serverkeyexchange servername servernames serverprotocols servers servertlsbootstrap serves servfail service service-account-issuer
-service-account-issuer-key-file service-account-jwks-uri service-account-max-token-expiration service-account-signing-endpoint
-service-account-signing-key-file service-accounts service-address-outside-pool service-in-use service-ips
-service-subnet-overlaps-host-cluster service-subnet-size service/connection service/method serviceable-by serviceaccount
-serviceaccountlister serviceaccountname serviceaccounts serviceaccounttoken serviceaccounttokengetter serviceaccountuid servicecidr
-servicecidrs servicedomainname serviceinfo serviceip serviceresolver services services-missing-after-reboot servicesubnet servicesubnets
-serving session sessions set set-aside set-default set_immutable setelementorder setemulationversionandmincompatibilityversion setenforce
-setenv setfallback setfallbackroots setkeepalive setkeepaliveperiod setownerreference setparent setpodallocation setpodlevelresources
-setpriv setrlimit sets setting setting-needs-other-version setting-owned-by-quorate setting-without-effect settings
-settings_max_concurrent_streams settype setup setuphugepages setvolumesmountedbynode setxattr seven several severed severity sh sha shadowed
-shall shard sharding share shared shared-cluster-name shared-endpoint shared-etcd-prefix shared-machine shared-pod-subnet shared-router-id
-sharedindexinformer sharedinformerfactory shares shed shell shift shim shims shm shop short short-lived shortcut shortens shorter shortest
-shortly should shouldkillallonexit shouldn't show show-join-command showed showhiddenmetricsforversion showing shown shows shrinks shuffle
-shuffling shut shutdown shutdown-sessions shutdown-watch-termination-grace-period shutdowngraceperiod shutdowngraceperiodbypodpriority
-shutdowngraceperiodcriticalpods shuts shutting side sideeffects sides sigkill sign signable signal signaling signals signature
-signature_algorithms signaturealgorithm signatures signed signer signername signernames signers signing signpod signs sigpanic sigterm
-silence silenced silences silent silentms simd similar simple simultaneously since single single-balancer single-etcd-endpoint
-single-machine-for-role single-node single-quoted single-stack single-zone singleflight singleprocessoomkill singular singularnameprovider
-sink site site-local sites situation six size sizebytes sizes skew skewms skip skipinstallation skipped skipping skips skopeo slash slashes
-slave sleep sleeping slice slices slit slot slow slow-start slower slowly slows slowstart small smaller smallest smd smtp snap snap/db
-snapshot snapshot-count snapshot-damaged snapshot-is-no-backup snapshot-key-unknown snapshot-nearly-full snapshot-needs-cluster
-snapshot-needs-keys snapshot-not-identified snapshot-of-another-cluster snapshot-too-large snapshot-unreadable snapshotinfo snapshots
-snapshotsharedlister snapshottable snapshotter snapshotting sni so so_reuseaddr so_reuseport soa socket socket-dir socket_dir socketpair
-sockets soft software solaris solo some somebody something soon sort sorted sorting sotypetonet source source-vip source_date_epoch sources
-sp space spaces span spare spawning spdy spdyroundtripper speak speaker speakers speaks spec special specific specifically specification
-specified specifier specifies specify specifying specs spilling spite spki splice split splits splitting spop sport spread spreadconstraint
-spreads square src srmount srv ss ssd ssh ssh-address-of-other-host ssh-connection-failed ssh-connection-lost ssh-copy-id ssh-keygen
-ssh-login-refused ssh-port-closed ssh-socket-folder-not-private ssh_config sshd sshport sshprivatekeyfile sshusername ssl ssl_get stability
-stable stack stacked stacks stage stages staging stagingdir stale stale-node stall stalled stamp standalone standard standby standing stands
-start start/end startcontainer started startedat startindex starting starts starttransientunit startup startup_timeout starved stat stat'ing
-stat_of stat_t state state-not-migrated state_of statechange statedata stateful statefulset statefulset-style statefulsets statement
-stateroot states statfs statfs_t static static-rr static_ipaddress static_routes static_rules staticauditlog staticmanifestsdiraccessor
-staticpodspec staticpodspecs staticworkers stating statistics stats statspage statted statues status status-file-not-written status_code
-statuses statusupdateneeded statusz statx stay staying stays stderr stderrpipe stdin stdinpipe stdio stdout stdoutpipe step stepcount
-stepped steps steps-failed steptitle sticky still stm stonith-enabled stop stopch stopcontainer stopmonitors stopped stopping stoppodsandbox
-stops storage storageclass storageclasses storageclassname storageobjectcounttracker storageversionmigrator store stored storedpem
-storedversion storeelement storeobjectupdate stores storesessionticket storing storm strategic strategies strategy stray-manifest stream
-streamcontainers streamcontainerstats streamer streamid streamimages streaming streampodsandboxes streampodsandboxmetrics
-streampodsandboxstats streams stress strict strict-transport-security-directives strict_mode strictly string strings stringsvalue
-stripversionencoder strongly struct structs structural structure structured structures stub style-src sub sub-system subbucket subcommand
-subcommands subdecision subdir subdirective subdomain subexpressions subfields subgids subject subjectaccessreview subjectaltname
-subjectaltnames subjectpublickey subjects subjectuniqueid submatch subnet subnet-has-host-bits subnets subnets-overlap subordinate subpath
-subprotocol subrequest subrequests subresource subresources subscribed subscriber subscribing subscript subscription subsequent subset
-substream substring subsystem subsystems subtree subuids subvolume succeed succeeded succeeds succeeeded success success/failed successful
-successfully successor such sudo sudo-needs-terminal sudo-refused sudouser sufficient suffix suggested suggestion suitable suite suites
-suits sum summary sums superblock supplementalgroupspolicy supplementary_addresses_in_ssl_keys supplied supply support supported supporting
-supportquotas supports supportsquotas supposed sure surge survive survived survives suspend suspend/resume suspended suspendedms
-suspiciously svc svm swagger swap swapoff switch switched switches switching symbolic symlink symlinks sync syncall syncallinfo syncbase
-syncclaim synced syncer syncfn syncfs synchronization synchronize synchronized synchronizing synchronously syncing syncinterval
-syncknownpods syncloop syncnamespace syncnodes syncnodestatus syncone syncperiod syncpod syncproxyrules syncstreamrecursive
-syncterminatedpod syncterminatingpod syncterminatingruntimepod synctrack syncupdates syntax sys syscall sysctl sysctls sysfs system
-systemcgroups systemctl systemd systemd-escape systemd-inhibit systemd-logind systemd-nspawn systemd-resolved systemd-run systemd-timesyncd
-systemd/journal systemreserved systemreservedcgroup systems t tab table tableconvertor tableoptions tables tabular tag tags tail taint
-tainted tainteffects taintevictioncontroller taints tainttoleration take take-back-failed takefullcores takefullnumanodes takefullsockets
-takefulluncore taken taken-back takeover takeover-obstacle takeover-refused takeover-unfinished takepartialuncore takeremainingcpus takes
-taking taking-back talk talos tar target target_version targeted targetlabel targetport targetportal targets targetwwns tarpit task
-task-service taskexit taskoom tasks tbs tc tcp tcp-check tcp-probe tcp-ut tcp_check tcpdump tcpka te team teardown tearing tee tell tells
-temp template temporarily temporary ten tenth tenures term terminal terminate terminated terminatedat terminatepod terminates terminating
-terminatingat termination termination-log terms test test-objects-rejected testbin tested testing tests text text/css text/html
-text/javascript text/plain textual than that thaw thawed thawing the their theirs them themselves then there therefore these they they're
-thin thing things third this those thread threads threadsafemap three threshold thresholds throttle throttled throttling through throw
-throwing throws tick ticket ticks ties till time time-elapsed timed timedatectl timedworkerqueue timeline timelines timeout timeout_ms
-timeoutms timeouts timer timers times timestamp timestamps timetolive timezone timing timingratiohistogramvec title tls tls-handshake-failed
-tls-max-version tls-min-version tls-server-name tlsbootstraptoken tlsclientconfig tlsconfig tmp tmpfs to todo together token token-id
-token-secret token_endpoint tokencleaner tokenfile tokenmanager tokenrequest tokens told tolerate tolerated tolerates tolerating toleration
-tolerations tombstone toml tone too too-few-balancers too-few-balancers-stay too-many-balancers took tool tools top top-level topic topolgy
-topologies topology topology-aware topologyawarehints topologyhint topologyhints topologykey topologymanager topologymanagerpolicy
+nodestagesecretref nodestagevolume nodestatusmaximages nodestitle nodestoupdatestatusfor nodeswap nodesyncservice nodetaintspolicy
+nodetomember nodetree nodeunprepareresource nodeunprepareresources nodeunprepareresourcesrequest nodeunprepareresourcesresponse
+nodewatchresources nodiscard noerror noexecute noise nomad nominated nominator non non-advancing non-alignment non-allocated non-answer
+non-assignable non-attachable non-authoritative non-blocking non-body non-boolean non-bound non-breaking non-change non-closed
+non-conflicting non-connect non-consecutive non-data non-default non-directory non-empty non-error non-exist non-existent non-existing
+non-exited non-fatal non-freelist non-global non-group non-handshake non-hijacker non-hostprocess non-ignored non-in non-increasing
+non-integral non-joint non-json non-kernel non-keys non-lowercase non-matching non-negative non-nil non-node non-normalized non-numeric
+non-open non-owned non-pod non-podgroup non-pointer non-pointer/non-omitempty non-production non-pv non-pvc non-recursive non-resource
+non-reverse non-root non-running non-sizer non-snap non-socket non-streaming non-string non-success non-successful non-systemd non-tcp
+non-terminal non-terminated non-vac non-valid non-waitstatus non-windows-layer non-writable non-zero nonblocking nonbody nonce
+nondeterministic none nonempty nongorestful nonmutatingchan nonresourceurls nonroundtrippableinternaltypes
+nonstructuralschemaconditioncontroller nonzero noop noopexpandablevolumeplugininstance nopreempt nor normal normalize normalized
+normalizeplacementscore normalizing normally noschedule nospace noswap not not-found not-initial not-ready notaints notation note notes
+notfound notfoundhandler nothing nothing-provides-services nothing-to-keep notice noticed notices notification notifications notified
+notifier notifies notify notify_fifo notify_socket notifying noto notready notreadytaint notreadytoleration now nowms nowork nproc
+nput/output nr nrestarts nri nri-adjust nri-adjusted nri/runtime ns nsenter nsid ntfs nud nul null null-io num numa numanode number numbers
+numeric numerical numerically numericstring nvidia o o_append o_path oauth obj object object's objectid objectmeta objects objects-deleted
+objects/label objectselector objecttype observation observations observe observed observed-name-taken observedmanager observer observes
+observing obsolete obtain obtaining occupied occupying occur occurred occurs oci ociname octets od odd of ofdlockfile ofdtrylockfile off
+offer offered offers official officially offset often oid oidc oidc-client-id oidc-issuer-url ok old old-config-file old-kubernetes-version
+old/new olddata older oldest oldline oldobj oldobject oldrevision omit omits omitted on on-going on-marked-down onadd once onconfig ondelete
+ondriveradd ondriverdelete one one-processor one-required ones ongoing onheartbeatfailure online online-cpus onlink only onpodsandboxready
+onstartedleading onstoppedleading onto onupdate oo oom oom_score_adj oomscore oomscoreadj oomwatcher op opaque opaquesigner open openapi
+openapiconfig openapitest openatindex opened openid openidconnect opening opens openssh openssl opentelemetry openwalfiles operate operated
+operates operating operating-system-not-tried operating-system-unsupported operation operations operator operators opportunisticbatch opt
+optimal optimistically optimisticput optimized option optional optionally options opts or order ordered ordering ordinary organization orgs
+orig origin original originms orphan orphandependents orphaned orphaning os os-release os/signal osandversion ot other other-lab-running
+other-use other-zone-drained others otheruse otherwise otherzones our ours out out-of-date out-of-range out-of-service outage outages
+outcome outdated outer outgoing outlast output outside outstanding over over-write overall overcommit overdue overflow overflows overhead
+overlap overlapped overlapping overlaps overlay overlayerr overload overloaded overloading overridden override override_path overrides
+overriding overshot oversized overwrite overwritten own own-encryption-in-use own_in own_pids owned owner owner-has-mirrors
+owner-verifies-images ownerref ownerreference ownerreferences ownerrefs owners ownership owns p p_pidfd pa pace pacemaker pack package
+package-manager-locked package_is_installed packages packages-not-updated packet packet-size-differs packetqueue packets
+packetsoutbounddiscarded packetsoutbounderrors packetsreceiveddiscarded packetsreceivederrors packetsreceivedpersecond packetssentpersecond
+packs pad padded padding page pageid pages pagesize paginated pair pairname panic panic'd panic-reason panicked panicking panicrangestate
+parallel parallelism param parameter parameternotfoundaction parameters paramkind paramref params parent parent's parent-owned parenthetical
+parentobject parents parse parse_revision parsebytes parsecertificate parsed parseecprivatekey parseint parsemultipartform
+parsepkixpublickey parser parsers parsewalname parsing part part-needs-one-subnet partial partialobjectmetadata partialobjectmetadatalist
+partialpath partition partitionable partitioned partly parts party pass passed passes passing passphrase passwd password password-kept
+passwordless passwords past paste pasted-text patch patch-rejected patched patches patching patchoptions patchpvcstatus path pathisdevice
+paths pattern patterns pause paused payload pc pci pcie pconn pd pdb pec peek peer peer's peer-aggregated peer-identity-lease
+peer-transport-security peer/client/metrics peer_endpoint_controller's peercertsans peerport peers peerurl peerurls pem pem-encoding pending
+pendingexpiration people per per-version percentage percentile perf perf_event_open perform performance performed performing perhaps period
+periodic perl permanent permanently permission permissions permit permitted persist persistconn persisted persistence persistent
+persistentvolume persistentvolumeclaim persistentvolumecontroller persistentvolumesource persistiscsi person pflag pgid pgids pgrep phase
+phases phrase physical pick picked pid pidfd pidfd_open pidfd_send_signal pidof pids pidstatus pieces pin ping pings pinned
+pinned-namespaces pinning pins pipe pipeline pipelines pipelining pipes pkg pki pkill place placeholder placement placement's
+placementcyclestate placementfeasible placementfeasibleplugin placements placementscore places placing plain plainhttp plan plan-outdated
+plane planes planned platform platforms plc please pleg plugged plugin plugin's plugin-error plugin/volume plugininfo pluginname plugins
+plural pod pod's pod-budget-never-met pod-budget-not-met pod-cannot-reach-api pod-cannot-reach-pod pod-cannot-reach-service pod-level
+pod-not-recreated pod-subnet-too-small pod-with-several-budgets pod_lines pod_logs pod_sandbox_id podbase podcertificate
+podcertificateprojection podcertificaterequest podcertificaterequests podcidr podcidrs poddisruptionbudget poddisruptionbudgets
+podexistsinvolume podfailurepolicy podfrom podgc podgroup podgroupassignments podgrouppostfilter podgroupresourceclaim podgroups
+podgroupstatedata podgrouptemplate podgrouptemplates podid podinfo podlevelresourcemanagers podlister podlogsdir podlogsdirectory
+podlogsquerysplitstreams podman podname podnamespace podnetworkcidr podreadytostartcontainers podresourceclaim podresources pods
+pods-cannot-reach-endpoint pods-held-by-silent-node pods-not-ready-again pods-return-to-node pods-without-controller podsanbox podsandbox
+podsandboxstats podsandboxstatus podsecurity podsecurityconfiguration podsecurityregistry podsgetter podspecextractor podspercore podstatus
+podsubnets podtopologyspreadargs poduid point pointer pointers points policies policies-need-routed policy policy's policy-takes-effect poll
+polling pollinterval pollintervalms polls pong pool pool-holds-other-cluster-address pool-holds-used-addresses pool-outside-subnet pool_name
+pools pop poparray popbatch popobject popped populate populated populating population populator port port-in-use port-in-use-here portal
+portals portforward portmappings portrange portrangevar ports portworxvolume pose position positive posix_openpt possibilities possible
+possibly post post-create post-start post-stop post-sync post-termination post-timeout post-update post-upgrade postfilter posting postponed
+poststarthook poststarthooks potential potentially power powered powers pprof pre-allocate pre-allocated pre-bound pre-candidate
+pre-connected pre-create pre-existing pre-installed pre-loaded pre-populated pre-release pre-release/metadata pre-resize pre-resize-capacity
+pre-shutdown pre-tls pre-update pre-vote pre_shared_key preallocate prealpha prebind prebindpreflight precalculated precedence preceding
+precondition preconditions predicate predict predicted prediction predictions preempt preempted preempting preemption preemptionpolicy
+preemptoff preemptor preempts preenqueue pref preface prefer preferably preference preferences prefernoschedule preferred
+preferredaffinityterms preferredantiaffinityterms preferring prefetch prefilter prefix prefix_lines prefixed prefixes preflight preliminary
+preload prematurely preparation prepare prepared prepareforshutdown prepareobjectforstorage preparing prepend prequeueinghint
+prequeueinghintfn prerelease prerelease/build prescore prescorestate presence present presented presents preserved preserving presetenv
+preshutdown preshutdownhook preshutdownhooks pressure prestartcontainer prestop pretty prevent prevents previous previously primary prime
+primitive print print-value-only print_mount_command printablestring printed printer printf printing prints prior prioritized priority
+priorityclass prioritylevelconfiguration private privateaddress privateannotationsgetter privatekey privileged privileges probably probe
+probe-invalid probe-level probe-not-answering probe-pod-not-ready probed probename probenamespace probeobject probeport prober probes
+probing problem problemdata problems proceed proceeding process processed processes processing processor processor-type-differs
+processorlistener processors processpreemption processstate processvolumesinuse procmount procs prod produce produced production profile
+profile-needs-machines profile-partly-replaced profiles profiletype profiling program program-differs-from-files programmer programming
+programs programs-missing progress progressnotify project projected projection projections prometheus prometheus-config-exists
+prometheus-exporter promised promises promote promoted promoting promotion prompt proof prop propagate propagated propagation proper
+properly properties property proposal proposed props protect protection protects proto protobuf protocol protocols prototype prove proven
+proves provide provided provider providerid providers provides providing provision provisionable provisionclaim provisionclaimoperation
+provisionclaimoperationexternal provisioned provisioner provisioning proxier proxies proxy proxy-cert-file proxy-key-file proxy-url
+proxy_connect_timeout proxy_pass proxy_timeout proxying proxymodes proxyserver prune pruned pruner pruning pseudo psi psk pskbinders ptr
+ptrsliceupdate pty public public-key public/private publicaddress publickey publish published publisher publishes publishing pull pulled
+pullimage pulling pulls punctuation punycode pure-iptables purge purpose purposes push pusharray pushed pushing pushobject put put_parts
+putidleconn puts putting pv pv's pvc pvcinformer pvcs pvinformer pvname pvs pwd q qname qos qps qs qualified quantities quantity quantity's
+quarter queried queries query query_copy querying queue queued queueing queues queuesetconfig queueskip queuesort queuing
+queuingconfiguration quic quic_transport_parameters quiet quorate quorate-backup quorate-defragment quorate-drill/canary quorate-drill/none
+quorate-metrics-collect quorate-preflight quorate-system quorate-system/probe quorate_api_gate quorate_cache quorate_certificate_life
+quorate_component_ready quorate_debian_keyring quorate_debian_mirror quorate_drift_steps quorate_endpoint_ready quorate_etcd_checks
+quorate_etcd_gate quorate_fencing_token quorate_machine_reachable quorate_nginx_checks quorate_operation_running quorate_place
+quorate_registries quorum quot quota quota-backend-bytes quota/period quotaaccessor quotaconfiguration quotamonitor quotas quote quoted
+quoted-string quotes quoting r r/o race rack radius raft raftattributes rafthttp raise raised raising ram ran rancher rand random
+randomization range range_end rangekeys ranges rangestream ranked ranking rate ratelimiter rates rather ratio raw raweffect rawextension
+rawkubeconfigloader rbac rc rcode rdnsequence rdp-cookie rdt re-allocate re-configuration re-configured re-creating re-delete re-enabled
+re-evaluating re-filter re-filtered re-hash re-hashing re-marking re-queuing re-register re-run re-sync re-syncing re-used re-verification
+reach reachable reached reaches reaching reactor read read-only read-write read/write read_timeout readable readcloser readdir reader
+readerat readers readindex readiness reading readint readlink readlooppeekfaillocked readme readmetaheaders readonly readonlyleasebased
+readonlyoption readonlyport readpage readpageandhwmsize reads readverbs readwalnames readwrite readwriteoncepod ready ready-file
+readycondition readyz real real-time real_server realfifo reallocate really realm realpath reap reaping reapplyhandling reason reasoncode
+reasons reassign rebalancing rebase rebinding reboot reboot-not-survived reboot-refused reboot-stops-service reboot_time rebooted reboots
+reboottime rebuild rebuilding recbytes receive received receiver receives receiving recent recently recentlydeletedgvs recheck rechecking
+recipe recipient reclaim reclaimvolume recognise recognised recognises recognize recognized recommend recommended recommendedpluginorder
+reconcile reconcile-protected reconcile-sync-loop-period reconciled reconciler reconcilestate reconciliation reconciling reconfigure
+reconnect reconnected reconnecting reconnection reconstruct reconstructed reconstructing reconstruction record record-damaged
+record-not-written record-version-unsupported recorded recorder recording records recover recoverable recovered recovered/added recovering
+recovers recovery recreate recreated recreating recreation recurring recursing recursive recursively recv recvfd recvmsg recyclable recycle
+recycled recycler recyclevolumeoperation recycling redefined redirect redirecting redirects redispatch reduce reducing redundancy redundant
+reestablishstreamandresendbuffer reevaluate ref refcount refer reference referenced references referencing referral referred referrer
+referrers referring refers reflect reflector reformat reformatarray reformatobject refresh refresh-token refreshing refs refuse refused
+refuses refusing regard regenerating regex regexp region regionality regions register registered registerflagcompletionfunc registergateway
+registering registerplugin registrar registration registrations registries registry registryburst registryconfiguration registrypullqps
+regresses regular regularly rehearsal rehearse reimport reinitializing reinstalled reject rejected rejecting rejection rejections rejects
+rejoin relabel related relationship relative relax relay release released releases releasesport releasing relevant reliable relist relisting
+reload reloaded reloading remain remaining remains remap remapping remark remedy remembers remote remoteavailability remotecommand remotes
+removal removal-leaves-even-members removal-of-last-machine remove remove-etcd-member-phase remove_chains remove_pod_interfaces
+removecontainer removed removedapis removedmember removeimage removeloopdevice removemappath removeorphanfinalizer removepod
+removepodsandbox removeprojectid removes removestalestate removestreams removevolumefromreportasattached removing rename renamed renaming
+rendered renegotiation renew renewdeadline renewed renewing renews renice reopen reopencontainerlog repair repaired repairing repairs
+repairtime repeat repeatable repeated repeats repel replace replaced replacedall replacedallinfo replacement replacement-is-down
+replacements replaces replacing replica replicas replicaset replicasets replicate replicated replication replicationcontroller replied reply
+repo repo/name repo_uri repopulate repoquery report reported reportedly reporter reporting reports repositories repository repository/tag
+represent representable representation represented request request-header request-header-client-ca-file request-not-sent request_method
+request_uri requested requestheader-client-ca-file requestid requestinfo requesting requestments requests requestwatchprogress requeue
+requeued requeueing requeuing require required requiredaffinityterms requiredantiaffinityterms
+requiredduringschedulingignoredduringexecution requireexplicitpolicy requirement requirements requires requiretty reregistering rerouted res
+res_ninit res_nsearch rescale rescaled rescheduling resending reservation reserve reserve_bytes reserved reserved-cpus reservedsystemcpus
+reserves reserving reset reset-failed resetdetachrequesttime resetfieldsfilterstrategy resetfieldsstrategy resets resetting resizable resize
+resized resizes resizestatus resizing resolution resolv resolv-conf resolve resolved resolver resolver-prefix resolver-ttl resolverconf
+resolvers resolves resolving resoruce resource resource's resource-agents resource-stickiness resource/name resource/subresource
+resourceanalyzer resourceattributes resourceclaim resourceclaims resourceclaimstatuses resourceclaimtemplate resourcediscoverymanager
+resourceexhausted resourcelock resourcemanager resourcemetric resourcenames resourcepoolstatusrequest resourcepoolstatusrequests
+resourceprefix resources resourcesizeestimator resourceslice resourceslices resourceversion resourceversionmatch respond responded
+responding responds response response-incomplete response-timed-out responseheaderwriter responses responsewriter responsive rest restart
+restart-not-survived restart-unfinished restartable restartallcontainers restartcount restarted restarting restartnode restarts restclient
+restful restmapper restmapping restoptions restore restore-incomplete restore-unfinished restored restorepod restorepodrequest restores
+restoring restrict_oom_score_adj restricted restrictions restricts result resulted results resume resumed resumes resuming resurrect resync
+resynccheckperiod resynced resyncing resyncperiod ret retain retained retaining retainkeys retried retries retrieve retrieved retrieving
+retry retry-after retryable retrying retryperiod retrywatcher return returned returning returns reuse reused reuses reusing rev
+reverification reverse reverseproxy revert revert-meta-page reverted reverting reverts review revision revisions revocationtime revoke
+revoke-permission revoke-role revoked revoking rewind rewrite rewrites rewriting rewritten rf-kill rfc rfs rhel right rights rise risk risks
+risky rlimit rlimit-nofile rm rnd rnd-nest ro robin role role-cannot-be-taken role-in-one-zone role-unused-when-hosted rolebinding roles
+roll rollback rollbackto rolled rolling rollingupdate rollout rollout-gate-not-met rollout-stopped rollouts rolls room root-ca-file
+root-filesystem-failed root-required root_path rootdir rootdirectory rootfs rootfs-diff rootfs-propagation roothash rootless
+rootlesscontrolplane rootpath roots rotate rotate-ca rotate-key rotated rotatekubeletservercertificate rotating rotation rotation-unfinished
+round round-trip round-tripper rounding roundrobin rounds roundtrip roundtripper route routecontroller routed router router-id-in-use
+router_id routers routes row rows rpc rpcbind rpm rr rrsig rs rsa rsc_defaults rses rshared rst rstatus rsync rule rule_files rules ruleset
+run run-directory-in-use runallsiblings runasnonroot runasuser runc runc-binary runc-systemd-cgroup rune runner running runningpod runonce
+runpodsandbox runprebindplugins runprobe runs runtime runtime-config runtime-only runtime-spec runtimeclass runtimeclass's runtimeconfig
+runtimeconfigresponse runtimehandler rununtilstdincloses runxfsquotacommand rv rw rx s saddr safe safely safety said salt same
+same-host-twice same-node same-zone sample sampler samples sampling san sanboxid sandbox sandbox_unknown sandboxer sandboxes sandboxexit
+sandboxid sanity sans sarif satisfied satisfy save saved saved-record-damaged saved-record-too-new savedcondition saves saving saw says sb
+sc scalar scale scaled scaling scan scanned scanning sched schedulable schedule scheduleanyway scheduled scheduler scheduler-enforced
+schedules scheduling schema schemaerror schemaitem schemas scheme scms scope scoper scopes score scored scores scoring scrape scrape_configs
+scraping scratch scratchdir script script-src script_user scripts scripts/generate-docs scripts/test scroll scsi scsi-subsystem search
+searched searching searchpath seats sec sec-fetch-site sec/c seccertificatecreatewithdata seccomp seccomp-profile seccompprofile second
+secondary secondarynodeip secondaryservicecidr seconds secret secret-based secret-missing secret-not-rewritten secretbox secretname
+secretplaceholder secrets secrets-not-encrypted secretswriter section sectionkind sections secure secure_path securely security
+securitydefinitionsitem sed see seed seek seek_data seek_hole seeker seem seems seen sees segment segmentation segments segoe seldom select
+selectable selected selectednode selecting selection selector selectors selects selectwalfiles self self-addressed self-signed selflink
+selfmatchnum selfsignedcertvalidity selinux selinux-enforcing selinuxcategoryrange semantic semantics semaphores semicolon semicolons semver
+send sender sending sendinitialevents sends sendsessionticket sendtargets sense sensitive sent sentence sentinel sep separate separated
+separately separator seq seq-nest sequence sequential serial serialise serializable serialization serialize serialized serializeimagepulls
+serializer serializers serializing serialnumber series serve serve_stale serve_stale_policy served servehttp server server's server-fin
+server-side server_name server_protocol servercertsans serverhello serverid serverkeyexchange servername servernames serverprotocols servers
+servertlsbootstrap serves servfail service service-account-issuer service-account-issuer-key-file service-account-jwks-uri
+service-account-max-token-expiration service-account-signing-endpoint service-account-signing-key-file service-accounts
+service-address-outside-pool service-in-use service-ips service-subnet-overlaps-host-cluster service-subnet-size service/connection
+service/method serviceable-by serviceaccount serviceaccountlister serviceaccountname serviceaccounts serviceaccounttoken
+serviceaccounttokengetter serviceaccountuid servicecidr servicecidrs servicedomainname serviceinfo serviceip serviceresolver services
+services-missing-after-reboot servicesubnet servicesubnets serving session sessions set set-aside set-default set_immutable setelementorder
+setemulationversionandmincompatibilityversion setenforce setenv setfallback setfallbackroots setkeepalive setkeepaliveperiod
+setownerreference setparent setpodallocation setpodlevelresources setpriv setrlimit sets setting setting-needs-other-version
+setting-owned-by-quorate setting-without-effect settings settings_max_concurrent_streams settype setup setuphugepages
+setvolumesmountedbynode setxattr seven several severed severity sh sha shadowed shall shard sharding share shared shared-cluster-name
+shared-endpoint shared-etcd-prefix shared-machine shared-pod-subnet shared-router-id sharedindexinformer sharedinformerfactory shares shed
+shell shift shim shims shm shop shop/web short short-lived shortcut shortens shorter shortest shortly should shouldkillallonexit shouldn't
+show show-join-command showed showhiddenmetricsforversion showing shown shows shrinks shuffle shuffling shut shutdown shutdown-sessions
+shutdown-watch-termination-grace-period shutdowngraceperiod shutdowngraceperiodbypodpriority shutdowngraceperiodcriticalpods shuts shutting
+side sideeffects sides sigkill sign signable signal signaling signals signature signature_algorithms signaturealgorithm signatures signed
+signer signername signernames signers signing signpod signs sigpanic sigterm silence silenced silences silent silentms simd similar simple
+simultaneously since single single-balancer single-etcd-endpoint single-machine-for-role single-node single-quoted single-stack single-zone
+singleflight singleprocessoomkill singular singularnameprovider sink site site-local sites situation six size sizebytes sizes skew skewms
+skip skipinstallation skipped skipping skips skopeo slash slashes slave sleep sleeping slice slices slit slot slow slow-start slower slowly
+slows slowstart small smaller smallest smd smtp snap snap/db snapshot snapshot-count snapshot-damaged snapshot-is-no-backup
+snapshot-key-unknown snapshot-nearly-full snapshot-needs-cluster snapshot-needs-keys snapshot-not-identified snapshot-of-another-cluster
+snapshot-too-large snapshot-unreadable snapshotinfo snapshots snapshotsharedlister snapshottable snapshotter snapshotting sni so
+so_reuseaddr so_reuseport soa socket socket-dir socket_dir socketpair sockets soft software solaris solo some somebody something soon sort
+sorted sorting sotypetonet source source-vip source_date_epoch sources sp space spaces span spare spawning spdy spdyroundtripper speak
+speaker speakers speaks spec special specific specifically specification specified specifier specifies specify specifying specs spilling
+spite spki splice split splits splitting spop sport spread spreadconstraint spreads square src srmount srv ss ssd ssh
+ssh-address-of-other-host ssh-connection-failed ssh-connection-lost ssh-copy-id ssh-keygen ssh-login-refused ssh-port-closed
+ssh-socket-folder-not-private ssh_config sshd sshport sshprivatekeyfile sshusername ssl ssl_get stability stable stack stacked stacks stage
+stages staging stagingdir stale stale-node stall stalled stamp standalone standard standby standing stands start start/end startcontainer
+started startedat startindex starting starts starttransientunit startup startup_timeout starved stat stat'ing stat_of stat_t state
+state-not-migrated state_of statechange statedata stateful statefulset statefulset-style statefulsets statement stateroot states statfs
+statfs_t static static-rr static_ipaddress static_routes static_rules staticauditlog staticmanifestsdiraccessor staticpodspec staticpodspecs
+staticworkers stating statistics stats statspage statted statues status status-file-not-written status_code statuses statusupdateneeded
+statusz statx stay staying stays stderr stderrpipe stdin stdinpipe stdio stdout stdoutpipe step stepcount stepped steps steps-failed
+steptitle sticky still stm stonith-enabled stop stopch stopcontainer stopmonitors stopped stopping stoppodsandbox stops storage storageclass
+storageclasses storageclassname storageobjectcounttracker storageversionmigrator store stored storedpem storedversion storeelement
+storeobjectupdate stores storesessionticket storing storm strategic strategies strategy stray-manifest stream streamcontainers
+streamcontainerstats streamer streamid streamimages streaming streampodsandboxes streampodsandboxmetrics streampodsandboxstats streams
+stress strict strict-transport-security-directives strict_mode strictly string strings stringsvalue stripversionencoder strongly struct
+structs structural structure structured structures stub style-src sub sub-system subbucket subcommand subcommands subdecision subdir
+subdirective subdomain subexpressions subfields subgids subject subjectaccessreview subjectaltname subjectaltnames subjectpublickey subjects
+subjectuniqueid submatch subnet subnet-has-host-bits subnets subnets-overlap subordinate subpath subprotocol subrequest subrequests
+subresource subresources subscribed subscriber subscribing subscript subscription subsequent subset substream substring subsystem subsystems
+subtree subuids subvolume succeed succeeded succeeds succeeeded success success/failed successful successfully successor such sudo
+sudo-needs-terminal sudo-refused sudouser sufficient suffix suggested suggestion suitable suite suites suits sum summary sums superblock
+supplementalgroupspolicy supplementary_addresses_in_ssl_keys supplied supply support supported supporting supportquotas supports
+supportsquotas supposed sure surge survive survived survives suspend suspend/resume suspended suspendedms suspiciously sv svc svm swagger
+swap swapoff switch switched switches switching symbolic symlink symlinks sync syncall syncallinfo syncbase syncclaim synced syncer syncfn
+syncfs synchronization synchronize synchronized synchronizing synchronously syncing syncinterval syncknownpods syncloop syncnamespace
+syncnodes syncnodestatus syncone syncperiod syncpod syncproxyrules syncstreamrecursive syncterminatedpod syncterminatingpod
+syncterminatingruntimepod synctrack syncupdates syntax sys syscall sysctl sysctls sysfs system systemcgroups systemctl systemd
+systemd-escape systemd-inhibit systemd-logind systemd-nspawn systemd-resolved systemd-run systemd-timesyncd systemd/journal systemreserved
+systemreservedcgroup systems t tab table tableconvertor tableoptions tables tabular tag tags tail taint tainted tainteffects
+taintevictioncontroller taints tainttoleration take take-back-failed takefullcores takefullnumanodes takefullsockets takefulluncore taken
+taken-back takeover takeover-obstacle takeover-refused takeover-unfinished takepartialuncore takeremainingcpus takes taking taking-back talk
+talos tar tarfs target target_version targeted targetlabel targetport targetportal targets targetwwns tarpit task task-service taskexit
+taskoom tasks tbs tc tcp tcp-check tcp-probe tcp-ut tcp_check tcpdump tcpka te team teardown tearing tee tell tells temp template
+temporarily temporary ten tenth tenures term terminal terminate terminated terminatedat terminatepod terminates terminating terminatingat
+termination termination-log terms test test-objects-rejected testbin tested testing tests text text/css text/html text/javascript text/plain
+textual than that thaw thawed thawing the their theirs them themselves then there therefore these they they're thin thing things third this
+those thread threads threadsafemap three threshold thresholds throttle throttled throttling through throw throwing throws tick ticket ticks
+ties till time time-elapsed timed timedatectl timedworkerqueue timeline timelines timeout timeout_ms timeoutms timeouts timer timers times
+timestamp timestamps timetolive timezone timing timingratiohistogramvec title tls tls-handshake-failed tls-max-version tls-min-version
+tls-server-name tlsbootstraptoken tlsclientconfig tlsconfig tmp tmpfs to todo together token token-id token-secret token_endpoint
+tokencleaner tokenfile tokenmanager tokenrequest tokens told tolerate tolerated tolerates tolerating toleration tolerations
+tolerationseconds tombstone toml tone too too-few-balancers too-few-balancers-stay too-many-balancers took tool tools top top-level topic
+topolgy topologies topology topology-aware topologyawarehints topologyhint topologyhints topologykey topologymanager topologymanagerpolicy
 topologymanagerscope topologyspreadconstraints torn tos total totalbytes totals totalwidth totem touch touching tounstructured tr trace
 trace/breakpoint traced tracer traces tracing tracing-config-file track track_bfd track_file track_group track_interface track_process
 track_script tracked tracked_since trackedauthconfig trackedsince tracker tracking tracks traffic trailer trailing trange transaction
@@ -672,13 +675,13 @@ unknown-cluster unknown-command unknown-doctor-rule unknown-fault unknown-field 
 unknown-problem-code unknown-value unknown-zone unknown/unsupported unknowncount unknownversioninteroperabilityproxy unless unlink unlock
 unlock/close unlocked unlockpt unlockwhileprocessing unmanaged unmap unmapdevice unmapvolume unmarshal unmarshalany unmarshalcbor
 unmarshaling unmarshaljson unmarshall unmarshalled unmarshalling unmask unmatch unmatched unmet unmodified unmodifyed unmount unmounted
-unmounter unmounting unnamed unnecessarily unnecessary unneeded unoffered unoptimized unpack unpacked unpacker unpacking unpacks unparsable
-unparseable unpaused unprepare unprepared unpreparing unprivileged unprivileged_icmp unprivileged_port unpromotable unprovencap unquote
-unreachable unreachabletaint unreachabletoleration unread unreadable unreadable-cluster-file unreadable-referenced-file unready unreasonably
-unrecognised unrecognized unrecorded-set-aside unreferenced unregistered unregistering unregisterplugin unrelated unrequested unreserve
-unreserved unreserving unresolved unresponsive unresponsiveness unsafe unsaferange unschedulable unschedulableentities unscheduled unseen
-unset unsettable unshare unsigned unspecified unstable unstructured unstructuredlist unsuccessful unsupported unsupporter unsynced untar
-unterminated untested until untilwithoutretry untilwithsync untolerated untrusted untyped unusable unusable-address
+unmounter unmounting unnamed unnecessarily unnecessary unneeded unnoticed unoffered unoptimized unpack unpacked unpacker unpacking unpacks
+unparsable unparseable unpaused unprepare unprepared unpreparing unprivileged unprivileged_icmp unprivileged_port unpromotable unprovencap
+unquote unreachable unreachabletaint unreachabletoleration unread unreadable unreadable-cluster-file unreadable-referenced-file unready
+unreasonably unrecognised unrecognized unrecorded-set-aside unreferenced unregistered unregistering unregisterplugin unrelated unrequested
+unreserve unreserved unreserving unresolved unresponsive unresponsiveness unsafe unsaferange unschedulable unschedulableentities unscheduled
+unseen unset unsettable unshare unsigned unspecified unstable unstructured unstructuredlist unsuccessful unsupported unsupporter unsynced
+untar unterminated untested until untilwithoutretry untilwithsync untolerated untrusted untyped unusable unusable-address
 unusable-control-plane-setting unusable-etcd-setting unused unused-balancer-role unversioned unwanted unwatned unwrap unwrapping up
 up-to-date update update-grub update-needs-majority updateclaimstatuswithevent updatecontainerresources updated updatedat updatefn
 updateloadbalancerhosts updatenodestatuses updatenodestatusfornode updateop updateplan updatepod updatepodcontainerresources
@@ -709,9 +712,9 @@ wait-control-plane waitdelay waited waitforfirstconsumer waitid waiting waits wa
 wantsdrainednotification warn warn-date warning warnings was was_mounted_by wasm wasn't watch watch-cache-size watch-list watchcache
 watchdog watched watchembeddedencoder watchencoder watcher watcher's watchers watches watchid watching watchlist watchpods watchresources
 watchstream water way wc we weak web web-daemon webhook webhook's webhook-blocks-itself webhooks webname webservice websocket websockets
-week weight well well-known went were weren't what whatever when whence whenever where whether which while whitelist whiteout whitespace who
-whoever whole whose why wide wide-area widen width wildcard wildcards will win wincat window windows windows-layer windowsdiff
-windowslcowdiff windsr winoverlay wins wiped wire wiretype wish with withactive withadditionalprintercolumns withaddresses
+week weight well well-known went were weren't what whatever when whence whenever whenunsatisfiable where whether which while whitelist
+whiteout whitespace who whoever whole whose why wide wide-area widen width wildcard wildcards will win wincat window windows windows-layer
+windowsdiff windowslcowdiff windsr winoverlay wins wiped wire wiretype wish with withactive withadditionalprintercolumns withaddresses
 withallocatedresourcesstatus withallof withallowedtopologies withanyof withauditannotations withcapacity withclaims withclusterroleselectors
 withcompositepodgrouptemplates withconditions withconfig withconstraints withconsumescounters withcontainers withcontainerstatuses
 withcurrentmetrics withderivedattributes withdevices withdrivers withegress withendpoints withenv withenvfrom withephemeralcontainers
@@ -720,7 +723,7 @@ withforzones withfrom withhealthconditions withheld withhostaliases withhostips 
 withingress withinitcontainers withinitcontainerstatuses withitems withlimits withlogging withmapping withmatchconditions
 withmatchexpressions withmatchfields withmatchlabelexpressions withmetrics withmkfs withmutations withnodeallocatableresourceclaimstatuses
 withnodeselectorterms withnonresourcerules withnotreadyaddresses withoneof withonpodconditions withoptions without withoverhead
-withownerreferences withpartitionsummary withpaths withpodgrouptemplates withpodips withpolicies withpools withports
+withownerreferences withpartitionsummary withpaths withpodgroups withpodgrouptemplates withpodips withpolicies withpools withports
 withpreferredduringschedulingignoredduringexecution withreadinessgates withrequesters withrequestmappings withrequests
 withrequiredduringschedulingignoredduringexecution withreservedfor withresizepolicy withresourceclaims withresourceclaimstatuses
 withresourcerules withresources withresponders withrestartpolicyrules withresults withrules withruntimehandlers withschedulinggates
