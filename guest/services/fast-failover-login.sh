@@ -13,14 +13,14 @@ umask 022
 cd "${RUNTIME_DIRECTORY:?}"
 
 kubectl --kubeconfig "$ADMIN_KUBECONFIG" --server "$SERVER" --request-timeout 3s \
-  create token "$ACCOUNT" --namespace "$NAMESPACE" --duration 24h > token
+  create token "$ACCOUNT" --namespace "$NAMESPACE" --duration 24h > bearer-token
 cat "$CA" > ca.crt
 
 cat > kubeconfig << END
 apiVersion: v1
 kind: Config
 clusters: [{ name: local, cluster: { server: '$SERVER', certificate-authority: ca.crt } }]
-users: [{ name: service, user: { tokenFile: token } }]
+users: [{ name: service, user: { tokenFile: bearer-token } }]
 contexts: [{ name: local, context: { cluster: local, user: service } }]
 current-context: local
 END

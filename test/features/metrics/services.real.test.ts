@@ -142,6 +142,7 @@ it('collects certificate expiry times and the state of backups', async () => {
     'var/lib/quorate/newest-backup': 'demo-20280229T235958Z-0123abcd.tar.gz.age\n',
     'var/lib/quorate/proven-backup': '\n',
     'var/lib/quorate/backup-problem': '',
+    ready: '',
     collect: guestFile('services/metrics-collect.pl').replace(
       /(?<=[ '])\/(?=etc\/|var\/)/g,
       `${dir}/`,
@@ -154,7 +155,8 @@ it('collects certificate expiry times and the state of backups', async () => {
   }
 
   utimesSync(join(dir, 'etc/quorate/backup'), 7, 7)
-  start('perl', [join(dir, 'collect')], { METRICS: join(dir, 'out'), NEEDED: '2' })
+  const variables = { METRICS: join(dir, 'out'), NEEDED: '2', FAST_FAILOVER: join(dir, 'ready') }
+  start('perl', [join(dir, 'collect')], variables)
 
   const text = await vi.waitFor(() => readFileSync(join(dir, 'out'), 'utf8'), waitOptions)
   const getExpiry = (pem: string | Buffer): number =>
@@ -167,5 +169,6 @@ it('collects certificate expiry times and the state of backups', async () => {
     'quorate_backup_interval_seconds 21600',
     'quorate_backup_failed 1',
     'quorate_balancers_needed 2',
+    'quorate_fast_failover_ready 1',
   ])
 })
