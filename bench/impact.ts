@@ -15,7 +15,7 @@ import { type Scratch, withScratch } from './support/scratch.js'
 import { readCountSetting, selectCases } from './support/settings.js'
 
 // `doctor --kubeconfig` with 30 pods on each node. Against a real etcd and API server, it runs in
-// turns with a download of the same pages, which no client can beat. They take minutes to load
+// turns with a download of the same pages, which shows their share. They take minutes to load
 // 60,000 pods, so the two sizes are compared with a server that sends prepared pages.
 const cases = selectCases(['real', 'prepared'])
 const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 3)
