@@ -40,6 +40,14 @@ it('only control planes get the service, and only with the field', () => {
   expect(listMachines(load({ fastFailover: false }))).toEqual([])
 })
 
+it('the control planes act one after another', () => {
+  const windows = withFailover.machines
+    .flatMap((machine) => fastFailoverFiles(withFailover, machine, getTiming(withFailover)))
+    .flatMap(({ content }) => /^Environment=WINDOW_SECONDS=(.*)/m.exec(content)?.[1] ?? [])
+
+  expect(windows).toEqual(['3', '4.5', '6'])
+})
+
 it('the metrics have its gauge only where it runs', () => {
   const listMachines = (cluster) =>
     cluster.machines

@@ -1,6 +1,12 @@
 // The systemd service of `spec.fastFailover` on a control plane.
 
-import { type Cluster, type MachineSpec, nodes, workers } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  controlPlanes,
+  type MachineSpec,
+  nodes,
+  workers,
+} from '../../../model/cluster.js'
 import { caPath, libexec, type ManagedFile } from '../../../model/managed-file.js'
 import { kubeletPort } from '../../../model/node.js'
 import type { Timing } from '../../../model/timing.js'
@@ -30,6 +36,15 @@ const scripts: Readonly<Record<string, string>> = {
 /** Every file that a machine can have for fast failover. */
 export const fastFailoverPaths = [...Object.keys(scripts), unitPath]
 
+/**
+ * Each further control plane has a window that is longer by this time. So it acts only if the
+ * previous ones have not, and their requests do not slow each other down.
+ */
+const standbyDelayMs = 1500
+
+const getStandbyDelayMs = (cluster: Cluster, machine: MachineSpec): number =>
+  standbyDelayMs * controlPlanes(cluster).findIndex(({ name }) => name === machine.name)
+
 const renderVariables = (
   cluster: Cluster,
   machine: MachineSpec,
@@ -49,8 +64,10 @@ const renderVariables = (
     .join(','),
   PORT: kubeletPort,
   ROUND_SECONDS: roundMs / 1000,
-  WINDOW_SECONDS: windowMs / 1000,
+  WINDOW_SECONDS: (windowMs + getStandbyDelayMs(cluster, machine)) / 1000,
   GRACE_SECONDS: timing.node.monitorGraceMs / 1000,
+  // kubectl exits after one request, so it rarely needs to collect garbage.
+  GOGC: 400,
 })
 
 /**
