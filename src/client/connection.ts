@@ -27,6 +27,8 @@ export interface Endpoint {
   host: string
   port: number
   tls?: TlsSource
+  /** Returns the bearer token. It is called for each request, because tokens are renewed. */
+  getToken?: () => string | undefined
   /** Name that the server's certificate must contain. Absent = the host. */
   serverName?: string
   dial: Dial

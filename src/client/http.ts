@@ -198,6 +198,8 @@ export class HttpClient {
     body: string | Uint8Array | undefined,
   ): Record<string, string | number> {
     const headers: Record<string, string | number> = { host: this.endpoint, ...options.headers }
+    const token = this.target.getToken?.()
+    if (token) headers.authorization = `Bearer ${token}`
     if (body === undefined) return headers
 
     headers['content-length'] = typeof body === 'string' ? Buffer.byteLength(body) : body.byteLength

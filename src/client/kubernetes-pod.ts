@@ -93,6 +93,7 @@ export interface Pod extends KubernetesObject {
     conditions?: { type: string; status: string; lastTransitionTime?: string }[]
     containerStatuses?: {
       name: string
+      containerID?: string
       state?: { running?: { startedAt?: string }; waiting?: { reason?: string } }
     }[]
   }

@@ -13,15 +13,17 @@ import {
   type WatchEvent,
 } from './kubernetes-object.js'
 import { type WatchOptions, watchObjects } from './kubernetes-watch.js'
-import type { Dial, TlsIdentity } from './transport.js'
+import type { ApiCredentials, Dial, TlsIdentity } from './transport.js'
 
 export interface KubernetesTarget {
   host: string
   port: number
   tls: TlsIdentity
+  /** Replaces `tls` for a login that has a token, or that is renewed. */
+  getCredentials?: () => ApiCredentials
   /**
    * Name that the certificate must contain. Default `kubernetes`, which is in the certificate of
-   * every API server that quorate creates, so any address works.
+   * every API server that quorate creates, so any address works. Empty = the host.
    */
   serverName?: string
   dial: Dial
@@ -51,9 +53,13 @@ export class KubernetesClient {
   readonly endpoint: string
 
   constructor(target: KubernetesTarget) {
-    const { host, port, tls, dial, serverName = 'kubernetes' } = target
+    const { host, port, tls, dial, getCredentials, serverName = 'kubernetes' } = target
+    const login = getCredentials
+      ? { tls: () => getCredentials().tls, getToken: () => getCredentials().token }
+      : { tls }
+
     this.#target = target
-    this.#http = new HttpClient({ host, port, tls, dial, serverName }, target.deadlineMs)
+    this.#http = new HttpClient({ host, port, dial, serverName, ...login }, target.deadlineMs)
     this.host = host
     this.port = port
     this.endpoint = this.#http.endpoint

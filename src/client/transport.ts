@@ -28,6 +28,12 @@ export interface TlsIdentity {
  */
 export type TlsSource = TlsIdentity | (() => TlsIdentity)
 
+/** What a client presents to an API server: a certificate, a bearer token, or both. */
+export interface ApiCredentials {
+  tls: TlsIdentity
+  token?: string | undefined
+}
+
 /**
  * The phase in which a call failed. It distinguishes a dead host (dial) from a frozen process
  * (first-byte).

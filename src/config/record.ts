@@ -114,7 +114,9 @@ const hosted = record<HostedControlPlane>({
 
 const flags = z.record(text, text).optional()
 
-export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'>>({
+export const clusterRecord: z.ZodType<Cluster> = record<
+  Omit<Cluster, 'observed' | 'foreignVirtualIp'>
+>({
   name: text,
   kubernetesVersion: text,
   versionByDefault: z.literal(true).optional(),

@@ -1,5 +1,5 @@
 import type { Endpoint } from '../client/connection.js'
-import { HttpClient, type HttpRequest, type HttpResponse } from '../client/http.js'
+import { HttpClient } from '../client/http.js'
 import { type ListOptions, listObjects } from '../client/kubernetes-list.js'
 import type { KubernetesList } from '../client/kubernetes-object.js'
 
@@ -10,18 +10,8 @@ export interface ApiTarget extends Endpoint {
 
 /** Client of the API server of any cluster, where the login may be a bearer token. */
 export class ApiClient extends HttpClient {
-  readonly #token: string | undefined
-
   constructor({ token, ...endpoint }: ApiTarget) {
-    super(endpoint, 10_000)
-    this.#token = token
-  }
-
-  override request(request: HttpRequest): Promise<HttpResponse> {
-    if (!this.#token) return super.request(request)
-
-    const headers = { ...request.headers, authorization: `Bearer ${this.#token}` }
-    return super.request({ ...request, headers })
+    super({ ...endpoint, getToken: () => token }, 10_000)
   }
 
   list<T>(path: string, options: ListOptions): Promise<KubernetesList<T>> {

@@ -22,6 +22,7 @@ export interface ExecStatus {
   token?: string
   clientCertificateData?: string
   clientKeyData?: string
+  expirationTimestamp?: string
 }
 
 /** Long enough for a person to log in with a browser. */

@@ -1,9 +1,8 @@
 import { until } from '../base/until.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import type { FaultSpec } from './faults/fault.js'
 import { findVictims } from './faults/victims.js'
+import type { DrillStep } from './plan-drill.js'
 import type { Measurement } from './probes/measurement.js'
-import type { PlannedFault } from './record.js'
 
 const roleTimeoutMs = 15_000
 
@@ -15,15 +14,19 @@ const roleTimeoutMs = 15_000
 export const chooseVictims = async (
   cluster: Cluster,
   measurement: Measurement,
-  spec: FaultSpec,
-  planned: PlannedFault,
+  { spec, planned, allowedVictims }: DrillStep,
   random: () => number,
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
+  const candidates = cluster.machines.filter(
+    ({ name }) => allowedVictims?.flat().includes(name) ?? true,
+  )
+  const allowedCluster = { ...cluster, machines: candidates }
+
   const poll = async (): Promise<MachineSpec[] | undefined> => {
     const roles = await measurement.roles()
     const zoneOrMachine = planned.zone ?? planned.machine
-    const { machines } = findVictims(spec.victim, cluster, roles, random, zoneOrMachine)
+    const { machines } = findVictims(spec.victim, allowedCluster, roles, random, zoneOrMachine)
 
     const isDone = machines.length > 0 || spec.victim === 'nothing' || signal.aborted
     return isDone ? machines : undefined

@@ -53,6 +53,7 @@ export const createFaultRecord = (
     effectProof: pendingProof,
     undoProof: pendingProof,
     ...buildExpectations(spec, victims),
+    ...(environment.cluster.observed?.apiOnly ? { withoutEtcd: true } : {}),
     redundancy: { back: false, limitMs, claims: [] },
     owners: [],
     mayHold: [...environment.mayHold],

@@ -6,11 +6,10 @@ import { chooseVictims } from './choose-victims.js'
 import type { DrillOptions } from './drill.js'
 import type { DrillEnvironment } from './environment.js'
 import { evaluateRecordedFault } from './evaluate-fault.js'
-import type { FaultSpec } from './faults/fault.js'
 import { createSeededRandom } from './faults/random.js'
 import { revertLeftoverFaults } from './guard.js'
 import { recordFault } from './history/store.js'
-import type { DrillPlan } from './plan-drill.js'
+import type { DrillPlan, DrillStep } from './plan-drill.js'
 import type { FaultRecord, PlannedFault } from './record.js'
 import type { Recording } from './recording.js'
 import type { ApplicationFacts } from './report/application-report.js'
@@ -64,7 +63,9 @@ export const drillFaults = async (
   })
 
   let previousFault: PlannedFault | undefined
-  for (const { spec, planned } of plan.steps) {
+  for (const step of plan.steps) {
+    const { planned } = step
+
     // Something else may have failed since the last check. Then this fault could cost the quorum.
     const failure = previousFault && (await waitForRecovery(environment, previousFault, options))
     if (options.signal.aborted) return undefined
@@ -75,9 +76,16 @@ export const drillFaults = async (
     if (applications instanceof ProblemError) return applications.problem
     if (clientExitReason !== undefined) break
 
-    const pacedSpec = { ...spec, ...options.pace }
+    const pacedStep = { ...step, spec: { ...step.spec, ...options.pace } }
     const input = { id: `${runId}-${planned.n}`, total: plan.steps.length, random, applications }
-    const record = await drillFault(environment, recording, pacedSpec, planned, input, options)
+    const { record, fatalProblem } = await drillFault(
+      environment,
+      recording,
+      pacedStep,
+      input,
+      options,
+    )
+    if (fatalProblem) return fatalProblem
     previousFault = planned
 
     const recoveryFailure = await recoverFromFault(environment, planned, record, options)
@@ -139,21 +147,14 @@ const waitForReadyApplications = async (
 const drillFault = async (
   environment: DrillEnvironment,
   recording: Recording,
-  spec: FaultSpec,
-  planned: PlannedFault,
+  step: DrillStep,
   { id, total, random, applications }: FaultInput,
   { directory, emit, signal, baselineMs = defaultBaselineMs, accepted }: FaultsOptions,
-): Promise<FaultRecord> => {
+): Promise<FaultRun> => {
+  const { spec, planned, allowedVictims } = step
   const startedMs = monotonicMs()
   const { measurement } = recording
-  const machines = await chooseVictims(
-    environment.cluster,
-    measurement,
-    spec,
-    planned,
-    random,
-    signal,
-  )
+  const machines = await chooseVictims(environment.cluster, measurement, step, random, signal)
 
   const { n, title, role, predicted } = planned
   const victims = machines.map((machine) => machine.name)
@@ -181,13 +182,16 @@ const drillFault = async (
     acknowledged: () => recording.acknowledged,
   })
 
-  let record: FaultRecord
   try {
     const hasNoVictim = spec.victim !== 'nothing' && machines.length === 0
     if (hasNoVictim) {
-      record = await faultRun.skip(`could not determine which machine has the role "${role}"`)
+      await faultRun.skip(
+        allowedVictims
+          ? `the role "${role}" is on none of the machines that may be lost: ${allowedVictims.flat().join(', ')}`
+          : `could not determine which machine has the role "${role}"`,
+      )
     } else {
-      record = await faultRun.run(id, String(n).padStart(3, '0'))
+      await faultRun.run(id, String(n).padStart(3, '0'))
     }
   } finally {
     delete recording.recorder
@@ -197,7 +201,7 @@ const drillFault = async (
 
   const report = await evaluateRecordedFault(recorder)
   if (report) emit(buildDoneEvent(report, planned, total, monotonicMs() - startedMs))
-  return record
+  return faultRun
 }
 
 const buildDoneEvent = (

@@ -74,7 +74,7 @@ const buildHead = (
   hostsState: HostsState,
   { quorate, seed, command }: DrillOptions,
 ): DrillHead => {
-  const { cluster, computer, timing } = environment
+  const { cluster, computer, timing, notApplicable } = environment
   const planned = plan.steps.map((step) => step.planned)
   const untriedFaults = listUntriedFaults(environment, planned, hostsState)
 
@@ -88,6 +88,7 @@ const buildHead = (
     about: {
       ...buildClusterSummary(cluster, getTopology(cluster)),
       ...(cluster.observed ? { observed: true } : {}),
+      ...(cluster.observed?.apiOnly ? { apiOnly: true } : {}),
     },
     timing,
     computer,
@@ -97,6 +98,7 @@ const buildHead = (
       faults: untriedFaults,
       command: command ?? `quorate drill ${cluster.name}`,
     },
+    ...(notApplicable ? { notApplicable } : {}),
     components: listDrillComponents(cluster),
   }
 }
@@ -132,12 +134,17 @@ export const runDrill = async (
   const { lab } = environment.computer
 
   // Planning first rejects an invalid selection before the cluster is touched.
-  const initialPlan = planDrill(cluster, lab, options.select, predict)
+  const { hasPowerSwitch = false } = environment
+  const initialPlan = planDrill(cluster, lab, options.select, predict, {}, { hasPowerSwitch })
 
   const startedMs = monotonicMs()
   const failingChecks = await prepareCluster(environment, options)
   const accepted = new Set(failingChecks.map(({ id }) => id))
-  const hostsState = { ...(await environment.readHostsState?.()), failing: failingChecks }
+  const hostsState = {
+    ...(await environment.readHostsState?.()),
+    hasPowerSwitch,
+    failing: failingChecks,
+  }
 
   const plan = planDrill(cluster, lab, options.select, predict, environment.kernels, hostsState)
   emit({ type: 'steps.planned', steps: plan.steps.length })

@@ -9,13 +9,13 @@ import type { FinalStateSource } from './final-state.js'
 import type { MemberHash } from './history/types.js'
 import type { Measurement, MeasurementSink } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
-import type { ComputerFacts, Prediction } from './report/drill-report.js'
+import type { ComputerFacts, Prediction, Untestable } from './report/drill-report.js'
 
 export type { FinalStateSource } from './final-state.js'
 
 /**
  * A drill's access to the cluster and to this computer. operate/commands/drill-environment.ts
- * creates the real implementation; tests create fakes.
+ * creates it for SSH, and kubeconfig/environment.ts for a kubeconfig.
  */
 export interface DrillEnvironment {
   cluster: Cluster
@@ -26,6 +26,14 @@ export interface DrillEnvironment {
   kernels: KernelReleases
   /** Reads the current host state, which determines the faults that can run. Absent in a lab. */
   readHostsState?(): Promise<HostsState>
+  /** Whether the operator turns the machines off and on. */
+  hasPowerSwitch?: boolean
+  /** What the drill cannot test with its access to the cluster. */
+  notApplicable?: Untestable[]
+  /** Replaces the calculated limit for the outage of an application. */
+  applicationLimitMs?: number | undefined
+  /** Whether the API rejects the credentials by now, so that failed requests mean nothing. */
+  isLoginRejected?(): boolean
   /** The total time that this computer has spent suspended. */
   suspendedMs(): number
   /** Machines that may hold the virtual IP. */

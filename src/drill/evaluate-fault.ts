@@ -101,7 +101,7 @@ export const evaluateRecordedFault = async ({
     readSamples(directory),
   ])
   const series = allSeries.filter(({ application }) => !application)
-  const safety = evaluateHistory(history)
+  const safety = evaluateHistory(history, { comparesHashes: !record.withoutEtcd })
 
   const { planned, moments, victims, budgets } = record
   const phases = toPhases(moments)

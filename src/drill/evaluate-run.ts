@@ -107,6 +107,7 @@ export const evaluateRun = async (
       computer: head.computer,
       ...(head.load ? { load: head.load } : {}),
       ...(head.untried ? { untried: head.untried } : {}),
+      ...(head.notApplicable ? { notApplicable: head.notApplicable } : {}),
       ...(head.applications
         ? { applications: evaluateApplications(head.applications, faults) }
         : {}),

@@ -11,6 +11,14 @@ import {
   type HostsState,
   nodesNotReadyRisk,
 } from './faults/host-safety.js'
+import {
+  type FaultLocation,
+  findLossRefusal,
+  isMachineLoss,
+  type LossPermissions,
+  listVictimSets,
+} from './faults/machine-loss.js'
+import { bootTimeoutMs } from './faults/power/power-switch.js'
 import { chooseFaults, type FaultSelection, type KernelReleases } from './faults/table.js'
 import { listSortedZones } from './faults/victims.js'
 import { listFaultFindings } from './predict-observed.js'
@@ -24,8 +32,15 @@ export interface DrillSelection extends FaultSelection {
   zone?: string
 }
 
+export interface DrillStep {
+  spec: FaultSpec
+  planned: PlannedFault
+  /** For the loss of machines on hosts: the only sets of machines that it may choose. */
+  allowedVictims?: string[][]
+}
+
 export interface DrillPlan {
-  steps: { spec: FaultSpec; planned: PlannedFault }[]
+  steps: DrillStep[]
   leftOut: { id: string; title: string; because: string }[]
   /** On hosts: the faults that run only because they were named, each with its risk. */
   risks: { id: string; because: string }[]
@@ -60,6 +75,20 @@ const withObservedTimeouts = (
   return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: observedRecoveryTimeoutMs } }
 }
 
+const withTimeouts = (
+  spec: FaultSpec,
+  cluster: Cluster,
+  isLab: boolean,
+  prediction: Prediction,
+): FaultSpec => {
+  const fault =
+    cluster.observed || prediction.unknown ? withObservedTimeouts(spec, prediction) : spec
+  if (isLab || spec.mechanism.kind !== 'power') return fault
+
+  // The limit counts from the revert, so it includes the boot.
+  return { ...fault, expects: { ...fault.expects, redundancyMs: bootTimeoutMs } }
+}
+
 const findRelatedDoctorFindings = (
   spec: FaultSpec,
   cluster: Cluster,
@@ -74,8 +103,9 @@ const findRelatedDoctorFindings = (
 const describeLongOutage = (
   spec: FaultSpec,
   cluster: Cluster,
-  { worstMs, formula }: Prediction,
+  { worstMs, formula, unknown }: Prediction,
 ): string | undefined => {
+  if (unknown) return 'its outage cannot be predicted'
   if (worstMs === null) return `the outage would last until the revert (${formula})`
 
   // When an API server exits, kubelets connect to another one immediately, so nodes stay Ready.
@@ -86,11 +116,7 @@ const describeLongOutage = (
   return `the API can fail for so long that ${nodesNotReadyRisk}`
 }
 
-/** Empty unless the fault runs once per zone or machine. */
-type FaultLocation = Pick<PlannedFault, 'zone' | 'machine'>
-
-interface ScheduledFault {
-  spec: FaultSpec
+interface ScheduledFault extends Omit<DrillStep, 'planned'> {
   location: FaultLocation
   round: number
 }
@@ -128,6 +154,59 @@ const scheduleFaults = (
     ...rounds.flat(),
     ...scheduleRound(closingControls, 1),
   ]
+}
+
+/** Limits each loss of machines to those that may be lost, and leaves it out if there are none. */
+const restrictMachineLosses = (
+  schedule: readonly ScheduledFault[],
+  cluster: Cluster,
+  permissions: LossPermissions,
+): { allowed: ScheduledFault[]; refused: DrillPlan['leftOut'] } => {
+  const allowed: ScheduledFault[] = []
+  const refused: DrillPlan['leftOut'] = []
+
+  for (const entry of schedule) {
+    const { spec, location, round } = entry
+    if (!isMachineLoss(spec)) {
+      allowed.push(entry)
+      continue
+    }
+
+    const victimSets = listVictimSets(spec, cluster, location)
+    const refusals = victimSets.map((victims) => findLossRefusal(victims, cluster, permissions))
+    const allowedVictims = victimSets.filter((_, i) => refusals[i] === undefined)
+
+    if (allowedVictims.length > 0) {
+      allowed.push({ ...entry, allowedVictims })
+    } else if (round === 1) {
+      refused.push({
+        id: spec.id,
+        title: spec.title,
+        because: refusals[0] ?? 'no machine has its role',
+      })
+    }
+  }
+
+  return { allowed, refused }
+}
+
+/** Drops the loss of each single machine that is lost with its zone, or is outside of `--zone`. */
+const withoutNeedlessLosses = (
+  schedule: readonly ScheduledFault[],
+  cluster: Cluster,
+  { only = [], zone: selectedZone }: DrillSelection,
+): ScheduledFault[] => {
+  const lostZones = schedule
+    .filter(({ spec }) => spec.id === 'zone-power')
+    .map(({ location }) => location.zone)
+
+  return schedule.filter(({ spec, location }) => {
+    const machine = cluster.machines.find(({ name }) => name === location.machine)
+    if (!machine) return true
+    if (selectedZone !== undefined && machine.zone !== selectedZone) return false
+
+    return only.includes(spec.id) || !lostZones.includes(machine.zone)
+  })
 }
 
 const toPlannedFault = (
@@ -181,17 +260,22 @@ export const planDrill = (
 
   const selectedZones = zone === undefined ? zones : [zone]
   const schedule = scheduleFaults(faults, cluster, selectedZones, Math.max(1, repeat))
-  const steps = schedule.map((entry, i) => {
-    const { spec } = entry
+  const permissions = { localMachines: hostsState.localMachines, loseQuorum: selection.loseQuorum }
+  const { allowed, refused } = isLab
+    ? { allowed: schedule, refused: [] }
+    : restrictMachineLosses(schedule, cluster, permissions)
+
+  const steps = withoutNeedlessLosses(allowed, cluster, selection).map((entry, i): DrillStep => {
+    const { spec, allowedVictims } = entry
+    const { headline } = predict(spec)
+
     return {
-      spec: cluster.observed ? withObservedTimeouts(spec, predict(spec).headline) : spec,
-      planned: toPlannedFault(entry, i + 1, cluster, predict(spec).headline),
+      spec: withTimeouts(spec, cluster, isLab, headline),
+      planned: toPlannedFault(entry, i + 1, cluster, headline),
+      ...(allowedVictims ? { allowedVictims } : {}),
     }
   })
 
-  return {
-    steps,
-    risks,
-    leftOut: leftOut.map(({ fault: { id, title }, because }) => ({ id, title, because })),
-  }
+  const excluded = leftOut.map(({ fault: { id, title }, because }) => ({ id, title, because }))
+  return { steps, risks, leftOut: [...excluded, ...refused] }
 }

@@ -41,6 +41,7 @@ const isEquivalentFault = (spec: FaultSpec, faultId: string, cluster: Cluster): 
     return false
   }
   if (key === spec.predicted) return true
+  if (spec.predicted === 'zone-lost') return key === 'control-plane-lost' || key === 'holder-lost'
 
   // To a proxy, an API server without etcd looks like a frozen one.
   return key === 'api-server-frozen' && cutsApiServerFromEtcd(spec.predicted, cluster)
@@ -87,7 +88,7 @@ const listProxyDelays = (
   { timing, machines }: Observation,
 ): OutageSpan[] => {
   const serverExits = key === 'api-server-killed' || key === 'api-server-stopped'
-  const losesMachine = key === 'control-plane-lost' || key === 'control-plane-stopped'
+  const losesMachine = ['control-plane-lost', 'control-plane-stopped', 'zone-lost'].includes(key)
   const losesEtcd = cutsApiServerFromEtcd(key, cluster)
   const affectsApiServer = serverExits || losesMachine || losesEtcd || key === 'api-server-frozen'
   if (!affectsApiServer) return []

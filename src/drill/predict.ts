@@ -61,6 +61,7 @@ import type { Timing } from '../model/timing.js'
 import { prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
 import { getManagedProxy } from './faults/failure-domains.js'
 import type { FaultSpec, PredictionKey } from './faults/fault.js'
+import { isMachineLoss } from './faults/machine-loss.js'
 import { predictObservedOutage } from './predict-observed.js'
 import type { Prediction } from './report/drill-report.js'
 
@@ -336,6 +337,14 @@ const predictMainProbe = (spec: FaultSpec, cluster: Cluster): Prediction => {
   }
 }
 
+/** A worker with more roles takes them with it, as a zone does. */
+const withWorkerRoles = (spec: FaultSpec, cluster: Cluster): FaultSpec => {
+  const losesWorker = spec.victim === 'worker' && isMachineLoss(spec)
+  const hasMoreRoles = workers(cluster).some(({ roles }) => roles.length > 1)
+
+  return losesWorker && hasMoreRoles ? { ...spec, predicted: 'zone-lost' } : spec
+}
+
 /**
  * Predicts the outage of a fault's main probe (`headline`) and the outage limits of its other
  * probes (`budgets`). The drill compares its measurements with them.
@@ -355,5 +364,8 @@ export const predictFault = (
     getLimitMs(key),
   ])
 
-  return { headline: predictMainProbe(spec, cluster), budgets: Object.fromEntries(limits) }
+  return {
+    headline: predictMainProbe(withWorkerRoles(spec, cluster), cluster),
+    budgets: Object.fromEntries(limits),
+  }
 }

@@ -24,6 +24,7 @@ import type {
   Prediction,
   Proof,
   Redundancy,
+  Untestable,
   Untried,
 } from './report/drill-report.js'
 import type { Explanation } from './report/explanation.js'
@@ -65,6 +66,7 @@ export interface DrillHead extends RunHead {
   /** The probed applications at the start. */
   applications?: ApplicationFacts[]
   untried?: Untried
+  notApplicable?: Untestable[]
   planned: PlannedFault[]
   /** Selected faults that cannot or must not run on this cluster. */
   leftOut: { id: string; title: string; because: string }[]
@@ -140,6 +142,8 @@ export interface FaultRecord {
   apiExpected?: FaultReport['apiExpected']
   /** A check that must fail while the fault is active, and whether it did. */
   claimSeen?: { id: string; seen: boolean }
+  /** The drill had no access to etcd, so the hashes of its members are not compared. */
+  withoutEtcd?: true
   redundancy: Redundancy
   /** Which machine held the virtual IP, and when. */
   owners: Interval[]

@@ -5,6 +5,8 @@ import { unlessAborted } from '../base/unless-aborted.js'
 import { whileWaiting } from '../base/waiting.js'
 import type { CheckResult } from '../model/check.js'
 import type { MachineSpec } from '../model/cluster.js'
+import { getProblemTexts } from '../model/codes.js'
+import type { Problem } from '../model/problem.js'
 import { createFaultRecord } from './create-record.js'
 import type { DrillEnvironment } from './environment.js'
 import type { ActiveFault } from './faults/active-fault.js'
@@ -78,6 +80,8 @@ const summarizeChecks = (results: readonly CheckResult[]): Redundancy['claims'] 
  */
 export class FaultRun {
   readonly record: FaultRecord
+  /** Set if no other fault may follow. */
+  fatalProblem: Problem | undefined
   readonly #timestamps: FaultTimestamps
   #stopVipWatch: (() => Promise<Interval[]>) | undefined
 
@@ -93,7 +97,9 @@ export class FaultRun {
     this.record = createFaultRecord(environment, spec, planned, victims)
     this.#timestamps = this.record.moments
 
-    const limitMs = getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
+    const limitMs =
+      environment.applicationLimitMs ??
+      getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
     if (options.applications.length > 0) {
       this.record.applications = { facts: options.applications, limitMs }
     }
@@ -145,7 +151,12 @@ export class FaultRun {
     }
 
     if (fault) await this.#undo(fault)
-    await this.#observeRecovery(keyPrefix)
+
+    this.fatalProblem = fault?.fatalProblem
+    if (this.fatalProblem) this.#markStopped(getProblemTexts(this.fatalProblem).message)
+    else await this.#observeRecovery(keyPrefix)
+
+    if (this.environment.isLoginRejected?.()) this.#markStopped('the login has expired')
 
     // Requests that failed because this computer was suspended would look like a cluster outage, so
     // the measurement does not count.

@@ -51,10 +51,14 @@ const listOutages = (
     const samples = recentSeries
       .filter((series) => series.probe === url)
       .flatMap((series) => series.samples)
-      .filter((sample) => !sample.void)
-    if (samples.every(({ ok }) => ok)) continue
+    const validSamples = samples.filter((sample) => !sample.void)
 
-    outages.push({ isPartial: samples.some(({ ok }) => ok) })
+    if (samples.length === 0) {
+      // The results of probe pods arrive late if the fault interrupts the way to their logs.
+      outages.push({ isPartial: true })
+    } else if (validSamples.some(({ ok }) => !ok)) {
+      outages.push({ isPartial: validSamples.some(({ ok }) => ok) })
+    }
   }
 
   return outages

@@ -6,13 +6,15 @@ import { waitWhile } from './wait-while.js'
 /** How far back to look for failures. It exceeds the two seconds that a request may hang. */
 const recentWindowMs = 4000
 const holdLimitMs = 120_000
+const unpredictedHoldMs = 60_000
 
 /**
  * How long a fault may stay active while requests fail: 25% longer than the predicted outage, so
- * that the drill sees the end of a slow failover.
+ * that the drill sees the end of a slow failover. Without a prediction, a minute tells a slow
+ * failover from none.
  */
-export const getMaxHoldMs = (holdMs: number, { worstMs }: Prediction): number =>
-  Math.max(holdMs, Math.min(holdLimitMs, 1.25 * (worstMs ?? 0)))
+export const getMaxHoldMs = (holdMs: number, { worstMs, unknown }: Prediction): number =>
+  Math.max(holdMs, unknown ? unpredictedHoldMs : Math.min(holdLimitMs, 1.25 * (worstMs ?? 0)))
 
 /**
  * Waits while this probe's requests fail, at most until `untilMs`. Ignores the victims' requests.

@@ -196,6 +196,11 @@ export interface Cluster extends Settings<'spec'> {
    * or of the record of a change.
    */
   observed?: Observation
+  /**
+   * Only during a drill: a program that quorate does not know, such as kube-vip, moves the address
+   * of the endpoint. The machines that may hold it then have the role `balancer`.
+   */
+  foreignVirtualIp?: true
 }
 
 /** The content of a file that a setting refers to. */
@@ -303,6 +308,10 @@ export const isSameApiEndpoint = (a: ApiAddress, b: ApiAddress): boolean =>
 
 export const hasVirtualIp = ({ balancer }: Pick<Cluster, 'balancer'>): boolean =>
   balancer !== 'node-local' && balancer !== 'external'
+
+/** Whether a machine holds the address of the endpoint, whichever program moves it. */
+export const hasAnyVirtualIp = (cluster: Cluster): boolean =>
+  hasVirtualIp(cluster) || cluster.foreignVirtualIp === true
 
 /**
  * Address of a node's own proxy for the pods on that node, which have a separate loopback

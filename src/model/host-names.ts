@@ -12,3 +12,7 @@ export const withUniqueHostNames = (hosts: readonly MachineSpec[]): MachineSpec[
 
 /** Strips the address from a unique host name, which leaves the machine and node name. */
 export const toMachineName = (host: string): string => host.replace(/@.*/, '')
+
+/** The name of a host can differ from that of its Node in case and domain. An address stays whole. */
+export const toShortHostName = (name: string): string =>
+  /^[\d.]+$/.test(name) ? name : name.toLowerCase().replace(/\..*/, '')

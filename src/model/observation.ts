@@ -84,4 +84,9 @@ export interface Observation {
   /** By name, for every machine of the cluster. */
   machines: Record<string, ObservedMachine>
   findings: ObservedFinding[]
+  /**
+   * quorate has only a kubeconfig. The machines are the Nodes, and `timing` holds defaults that must
+   * not be used for predictions. Such a cluster is never stored.
+   */
+  apiOnly?: true
 }

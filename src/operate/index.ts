@@ -13,7 +13,13 @@ export { countFailovers, type FailoverCounts } from './commands/count-failovers.
 export { doctor } from './commands/doctor.js'
 export { down } from './commands/down.js'
 export { drainMachine, uncordonMachine } from './commands/drain.js'
-export { drill, evaluate, heal, planFaults } from './commands/drill.js'
+export { drill, planFaults } from './commands/drill.js'
+export {
+  drillKubeconfig,
+  healKubeconfig,
+  planKubeconfigFaults,
+} from './commands/drill-kubeconfig.js'
+export { evaluate } from './commands/drill-records.js'
 export {
   applyMachineChange,
   prepareAdd,
@@ -31,6 +37,7 @@ export {
   etcdStatus,
 } from './commands/etcd.js'
 export { canPowerOff, fenceMachine } from './commands/fence.js'
+export { heal } from './commands/heal.js'
 export { listImages, pruneImages } from './commands/images.js'
 export { kubeconfig, kubectl, ssh } from './commands/kubectl.js'
 export { leave, planLeave } from './commands/leave.js'

@@ -13,10 +13,10 @@ export interface HostLock {
   /** Throws host-lock-lost if another operator has the lock, or may have it. */
   check(): void
   /**
-   * Runs work that reboots a host. If it is the only host with the lock, the lock is not lost while
-   * it is unreachable, because nobody else can take the lock there either.
+   * Runs work that reboots hosts. If no other host has the lock, the lock is not lost while they
+   * are unreachable, because nobody else can take the lock there either.
    */
-  whileRebooting<T>(host: string, work: () => Promise<T>): Promise<T>
+  whileRebooting<T>(hosts: string | readonly string[], work: () => Promise<T>): Promise<T>
   release(): Promise<void>
 }
 
@@ -147,9 +147,9 @@ export const takeHostLock = async (
 
   return {
     check: () => refresher?.check(),
-    whileRebooting: (host, work) => {
-      const isOnlyHost = reachableHosts.every(({ name }) => name === host)
-      return refresher && isOnlyHost ? refresher.tolerateOutage(work) : work()
+    whileRebooting: (rebooting, work) => {
+      const affectsAll = reachableHosts.every(({ name }) => [rebooting].flat().includes(name))
+      return refresher && affectsAll ? refresher.tolerateOutage(work) : work()
     },
     release: async () => {
       await refresher?.stop()

@@ -6,6 +6,7 @@ import type { DomainReport, DrillReport, FaultReport } from '../../drill/report/
 import { formatExplanations } from '../../drill/report/explanation.js'
 import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
 import { describeDrillLoad } from '../../drill/report/load.js'
+import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
 import { summarizeReport } from '../../drill/report/summary.js'
 import { getPrimaryProbe } from '../../drill/report/verdict.js'
@@ -35,8 +36,6 @@ interface WorstOutage {
   fault: string
 }
 
-const formatLimit = (ms: number | null): string => (ms === null ? 'no bound' : formatMs(ms))
-
 const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][] =>
   faults.map((fault) => {
     const probe = getPrimaryProbe(fault)
@@ -45,7 +44,7 @@ const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][
       fault.victim.machines.length > 4
         ? plural(fault.victim.machines.length, 'machine')
         : fault.victim.machines.join(','),
-      formatLimit(fault.predicted.worstMs),
+      formatPredictedOutage(fault.predicted),
       probe ? formatMs(probe.spanMs) : '-',
       probe ? formatMs(probe.longestMs) : '-',
       fault.redundancy.tookMs === undefined ? '-' : formatMs(fault.redundancy.tookMs),
@@ -145,6 +144,11 @@ const renderExplanations = (report: DrillReport, { palette }: Style): string[] =
   return ['', 'What quorate doctor says about the outages:', ...lines]
 }
 
+const renderNotApplicable = ({ notApplicable }: DrillReport): string[] =>
+  notApplicable
+    ? ['', 'Not applicable:', ...notApplicable.map(({ what, because }) => `  ${what}: ${because}`)]
+    : []
+
 const renderWorstOutages = (report: DrillReport): string[] => {
   const rows = findWorstOutages(report).map(({ probe, spanMs, longestMs, fault }) => [
     probe,
@@ -197,6 +201,7 @@ export const renderDrillSummary = (
     ...renderFaults(report, style, options),
     ...renderExplanations(report, style),
     ...renderWorstOutages(report),
+    ...renderNotApplicable(report),
     '',
   )
 

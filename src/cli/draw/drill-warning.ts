@@ -2,24 +2,39 @@ import { listVictimCandidates } from '../../drill/faults/host-safety.js'
 import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
 import type { DrillPlan } from '../../drill/plan-drill.js'
 import { formatMs } from '../../drill/report/format.js'
+import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
 import { getMaxHoldMs } from '../../drill/wait-for-outage-end.js'
 import type { Cluster } from '../../model/cluster.js'
+import type { DrillPreview } from '../../operate/commands/drill-request.js'
 import { formatTable } from '../output/table.js'
+import { renderFaultImpacts } from './fault-impacts.js'
 
 type Step = DrillPlan['steps'][number]
+type Details = Pick<DrillPreview, 'impacts' | 'namespace' | 'probeImage'>
 
 const describeOutage = ({ spec, planned: { predicted } }: Step): string => {
   if (spec.victim === 'nothing' || predicted.worstMs === 0) return 'none'
+  if (predicted.unknown) return formatPredictedOutage(predicted)
+
   return predicted.worstMs === null ? 'until the revert' : `up to ${formatMs(predicted.worstMs)}`
 }
 
 /** Lists everything that a drill creates for its duration. */
-const listTemporaryResources = (steps: readonly Step[]): string[] => {
+const listTemporaryResources = (
+  cluster: Cluster,
+  steps: readonly Step[],
+  { namespace, probeImage }: Details,
+): string[] => {
+  const location = namespace
+    ? `in the namespace ${namespace}:`
+    : 'in Kubernetes: a namespace quorate-drill-*, with'
   const resources = [
-    'in Kubernetes: a namespace quorate-drill-*, with ConfigMaps, a ReplicaSet without replicas, and pods that no node accepts',
-    'on control planes: a lock in /run/quorate',
+    `${location} ConfigMaps, a ReplicaSet without replicas, and pods that no node accepts`,
   ]
+
+  if (probeImage) resources.push(`on up to three nodes: probe pods with the image ${probeImage}`)
+  if (!cluster.observed?.apiOnly) resources.push('on control planes: a lock in /run/quorate')
 
   if (steps.some(({ spec }) => spec.mechanism.kind === 'script')) {
     resources.push(
@@ -39,15 +54,34 @@ const listTemporaryResources = (steps: readonly Step[]): string[] => {
   return resources
 }
 
+const renderPowerWarning = ({ machines, endpoint }: Cluster, steps: readonly Step[]): string[] => {
+  if (!steps.some(({ spec }) => spec.mechanism.kind === 'power')) return []
+
+  const lines = [
+    'No timer restores the power. If quorate is killed, a machine stays off until you turn it on, or run quorate heal.',
+    'A power loss can lose data that is not on disk yet. Before the next one, the drill waits for nodes and pods, but not for replicated storage to rebuild.',
+  ]
+
+  const server = machines.find(({ name, address }) => [name, address].includes(endpoint.address))
+  if (server)
+    lines.push(`The endpoint is the address of ${server.name}, so it fails with that machine.`)
+
+  return [...lines, '']
+}
+
 /** Describes what a drill will do to existing hosts and their users, before the user confirms. */
 export const renderDrillWarning = (
   cluster: Cluster,
   { steps, leftOut, risks }: DrillPlan,
+  details: Details = {},
 ): string[] => {
-  const distinctSteps = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
+  const distinctSteps = [
+    ...new Map(steps.map((step) => [`${step.spec.id} ${step.planned.role}`, step])).values(),
+  ]
   const possibleVictims = new Set(
-    distinctSteps.flatMap(({ spec }) =>
-      listVictimCandidates(spec, cluster).map(({ name }) => name),
+    distinctSteps.flatMap(
+      ({ spec, allowedVictims }) =>
+        allowedVictims?.flat() ?? listVictimCandidates(spec, cluster).map(({ name }) => name),
     ),
   )
   const machines = cluster.machines
@@ -58,20 +92,24 @@ export const renderDrillWarning = (
     const { spec, planned } = step
     return [
       spec.id,
-      spec.victim,
+      planned.role,
       formatMs(getMaxHoldMs(spec.holdMs, planned.predicted)),
       describeOutage(step),
     ]
   })
 
   const unboundedSteps = distinctSteps.filter(
-    ({ spec, planned }) => spec.victim !== 'nothing' && planned.predicted.worstMs === null,
+    ({ spec, planned }) =>
+      spec.victim !== 'nothing' && planned.predicted.worstMs === null && !planned.predicted.unknown,
   )
   const unboundedFaults = unboundedSteps.map(
     ({ spec }) => `${spec.id} (${Math.round(spec.holdMs / 1000)} s)`,
   )
 
   return [
+    ...(cluster.observed?.apiOnly
+      ? [`Cluster ${cluster.name}, at ${cluster.endpoint.address}:${cluster.endpoint.port}`]
+      : []),
     machines.length > 0
       ? `This drill injects faults on these hosts: ${machines.join(', ')}`
       : 'This drill injects no fault on any host.',
@@ -85,6 +123,8 @@ export const renderDrillWarning = (
       .trimEnd()
       .split('\n'),
     '',
+    ...renderFaultImpacts(details.impacts),
+    ...renderPowerWarning(cluster, steps),
     ...(risks.length > 0
       ? [
           'Only because --only names them:',
@@ -96,7 +136,7 @@ export const renderDrillWarning = (
       ? ['Left out:', ...formatSkippedFaults(leftOut).map((line) => `  ${line}`), '']
       : []),
     'It creates the following, and removes it afterwards. If it is killed, quorate heal removes it.',
-    ...listTemporaryResources(distinctSteps).map((line) => `  ${line}`),
+    ...listTemporaryResources(cluster, distinctSteps, details).map((line) => `  ${line}`),
     '',
   ]
 }

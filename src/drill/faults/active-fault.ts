@@ -1,3 +1,4 @@
+import type { Problem } from '../../model/problem.js'
 import type { Proof } from '../report/drill-report.js'
 
 /**
@@ -20,6 +21,8 @@ export interface ActiveFault {
   /** Can be called at any time and repeatedly, even after a partial injection. */
   undo(): Promise<{ atMs: number }>
   awaitUndone(deadlineMs: number): Promise<TimedProof>
+  /** After the revert: why this fault does not count, and no other may follow. */
+  readonly fatalProblem?: Problem | undefined
 }
 
 export interface OpenOptions {

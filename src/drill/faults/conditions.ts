@@ -7,6 +7,7 @@ import {
   type Cluster,
   etcdMachines,
   getTopology,
+  hasAnyVirtualIp,
   hasVirtualIp,
   listMachinesWithRole,
   workers,
@@ -20,6 +21,9 @@ export const withVirtualIp: Condition = {
   isMet: hasVirtualIp,
   unmetReason: 'the cluster has no virtual IP',
 }
+
+/** For faults of the holder's machine, which need not know what moves the address. */
+export const withAnyVirtualIp: Condition = { ...withVirtualIp, isMet: hasAnyVirtualIp }
 
 export const withTwoBalancers: Condition = {
   isMet: (cluster) => hasVirtualIp(cluster) && listMachinesWithRole(cluster, 'balancer').length > 1,

@@ -23,6 +23,8 @@ export const getManagedProxy = (cluster: Cluster): 'haproxy' | 'nginx' | undefin
 
 /** The components of this cluster that quorate manages. */
 export const listDrillComponents = (cluster: Cluster): string[] => {
+  if (cluster.observed?.apiOnly) return []
+
   const components: string[] = []
   if (!cluster.etcd.external) components.push('etcd member')
   components.push('API server', 'controller-manager', 'scheduler')

@@ -24,6 +24,7 @@ export type VictimRole =
   | 'API server with an etcd of its own'
   | 'controller-manager leader'
   | 'scheduler leader'
+  | 'control plane'
   | 'virtual IP holder'
   | 'virtual IP holder and another balancer'
   | 'every balancer'
@@ -56,7 +57,7 @@ export interface FaultContext {
 
 export type ScriptParameters = Readonly<Record<string, string | number>>
 
-/** How a fault is injected. All mechanisms except scripts act on a lab machine from outside. */
+/** How a fault is injected. Power losses and freezes act on a machine from outside. */
 export type Mechanism =
   | { kind: 'nothing' }
   /** The drill's clients lose their route to the endpoint. Nothing changes on any machine. */
@@ -211,6 +212,8 @@ export interface FaultSpec {
   manager?: string
   /** Set if the fault requires lab machines. */
   labOnly?: true
+  /** The fault stands in for a power loss. Where there is a power switch, it runs only by name. */
+  replacesPowerLoss?: true
   /**
    * Why users would notice the fault even in a healthy cluster, or why it may need manual repair.
    * On hosts, such a fault runs only on request. Undefined if it is harmless in this cluster.

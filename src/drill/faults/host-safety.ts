@@ -26,6 +26,10 @@ export interface HostsState {
   failing?: readonly { id: string; evidence: string }[]
   /** The nodes with a ready CoreDNS pod. */
   dns?: readonly string[]
+  /** The machines that quorate itself runs on. */
+  localMachines?: readonly string[]
+  /** Whether the operator can turn machines off and on. */
+  hasPowerSwitch?: boolean
 }
 
 const machineRoleByVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
@@ -39,6 +43,7 @@ const machineRoleByVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> =
   'API server with an etcd of its own': 'control-plane',
   'controller-manager leader': 'control-plane',
   'scheduler leader': 'control-plane',
+  'control plane': 'control-plane',
   'every control plane': 'control-plane',
   'virtual IP holder': 'balancer',
   'virtual IP holder and another balancer': 'balancer',
@@ -119,6 +124,7 @@ const describeBlockingCheck = (
 
 const causesRestart = ({ mechanism }: FaultSpec): boolean =>
   mechanism.kind === 'reboot' ||
+  mechanism.kind === 'power' ||
   (mechanism.kind === 'script' && ['kill-process', 'stop-unit'].includes(mechanism.script))
 
 /** Why a fault must not or cannot run on these hosts, not even on request. */
@@ -128,6 +134,10 @@ export const findHostBlocker = (
   hostsState: HostsState,
 ): string | undefined => {
   if (fault.labOnly) return 'only machines created by quorate can be acted on from outside'
+  if (fault.mechanism.kind === 'power' && !hostsState.hasPowerSwitch) {
+    return 'it needs --power-off and --power-on, or a terminal and --only with its name'
+  }
+  if (cluster.observed?.apiOnly) return describeBlockingCheck(fault, cluster, hostsState)
 
   const names = listVictimCandidates(fault, cluster).map(({ name }) => name)
   const hostWithoutLogin = names.find((name) => !hasLogin(cluster, name))

@@ -5,6 +5,7 @@ import { type Problem, problem } from '../../model/problem.js'
 import { managers } from '../../virtual-ip/managers.js'
 import type { FaultSpec } from './fault.js'
 import { findHostBlocker, findHostRisk, type HostsState } from './host-safety.js'
+import { adaptToPowerSwitch, apiOnlyFaults } from './power/adapt-fault.js'
 import { balancerFaults } from './table/balancer.js'
 import { controlFaults } from './table/control.js'
 import { controlPlaneFaults } from './table/control-plane.js'
@@ -53,7 +54,7 @@ export interface FaultSelection {
    * outages.
    */
   only?: readonly string[]
-  /** On hosts, also run the control that breaks the etcd quorum. */
+  /** On hosts, also run the control and the machine losses that break the quorum. */
   loseQuorum?: boolean
 }
 
@@ -103,10 +104,14 @@ const findRisk = (
   fault: FaultSpec,
   cluster: Cluster,
   hosts: HostConstraints,
-): string | undefined =>
-  fault.control
-    ? undefined
-    : (findHostRisk(fault, cluster, hosts) ?? hosts.describeLongOutage?.(fault))
+): string | undefined => {
+  if (fault.control) return undefined
+
+  // Whoever supplies a power switch asks for the outage of a power loss.
+  const longOutage =
+    fault.mechanism.kind === 'power' ? undefined : hosts.describeLongOutage?.(fault)
+  return findHostRisk(fault, cluster, hosts) ?? longOutage
+}
 
 const findExclusionOnHosts = (
   fault: FaultSpec,
@@ -124,11 +129,19 @@ const findExclusionOnHosts = (
       : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
   }
 
+  if (fault.id === 'control-planes-lost') {
+    return 'the API would be gone for minutes; on hosts, it runs only if --only names it, with --lose-quorum'
+  }
+
   if (only.includes(fault.category) && riskyCategories.includes(fault.category)) return undefined
 
   const risk = findRisk(fault, cluster, hosts)
   return risk && `${risk}; on hosts, it runs only if --only names it`
 }
+
+/** Whether the fault needs more than the kubeconfig, and quorate has nothing else. */
+const lacksAccess = ({ id, victim }: FaultSpec, { observed }: Cluster): boolean =>
+  observed?.apiOnly === true && victim !== 'nothing' && !apiOnlyFaults.full.includes(id)
 
 const findUnmetRequirement = (fault: FaultSpec, cluster: Cluster): string | undefined =>
   findUnmetReason([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
@@ -157,20 +170,28 @@ export const chooseFaults = (
       (control) => control.id === 'quorum-lost' && !findUnmetRequirement(control, cluster),
     )
 
+  const quickIds = cluster.observed?.apiOnly ? apiOnlyFaults.quick : quickFaults
+
   const isSelected = ({ id, category, control }: FaultSpec): boolean => {
     if (only.includes(id)) return true
     if (id === 'probe-path-cut') return !usesQuorumLossControl
     if (control) return true
     if (only.length > 0) return only.includes(category)
-    return profile === 'full' || quickFaults.includes(id)
+    return profile === 'full' || quickIds.includes(id)
+  }
+
+  const isIrrelevant = (fault: FaultSpec): boolean => {
+    if (fault.replacesPowerLoss && (isLab || hosts.hasPowerSwitch)) return true
+    return targetsOtherVipManager(fault, cluster) || lacksAccess(fault, cluster)
   }
 
   const result: ChosenFaults = { faults: [], leftOut: [], risks: [], problems }
-  for (const fault of faultTable.filter(isSelected)) {
-    const isNamed = only.includes(fault.id)
-    if (!isNamed && targetsOtherVipManager(fault, cluster)) continue
+  for (const entry of faultTable.filter(isSelected)) {
+    const fault = hosts.hasPowerSwitch ? adaptToPowerSwitch(entry, cluster) : entry
+    if (!only.includes(fault.id) && isIrrelevant(fault)) continue
 
     const exclusion =
+      (lacksAccess(fault, cluster) ? 'it needs SSH access to the machines' : undefined) ??
       findUnmetRequirement(fault, cluster) ??
       (isLab ? undefined : findExclusionOnHosts(fault, cluster, selection, hosts)) ??
       describeOutdatedKernel(fault, cluster, kernels)

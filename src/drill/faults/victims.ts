@@ -65,6 +65,10 @@ const findByRole = (
     }
     case 'controller-manager leader':
       return toList(findByName(cluster, currentRoles.controllerManager))
+    case 'control plane':
+      return toList(
+        findByName(cluster, currentRoles.controllerManager) ?? pickRandom(controlPlanes(cluster)),
+      )
     case 'scheduler leader':
       return toList(findByName(cluster, currentRoles.scheduler))
     case 'virtual IP holder':

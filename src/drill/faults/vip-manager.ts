@@ -68,11 +68,19 @@ const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
   )
 }
 
+/** An unknown manager promises nothing about its holders, so only the clients' outage counts. */
+const withoutHolderRules = (fault: FaultSpec): FaultSpec =>
+  fault.control === 'must-hold'
+    ? fault
+    : { ...fault, expects: { ...fault.expects, causesTwoHolders: true } }
+
 /**
  * Adapts a fault to the number of holders that the manager allows, and to the time that it needs to
  * move the address.
  */
 export const adaptToVipManager = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
+  if (cluster.foreignVirtualIp) return withoutHolderRules(fault)
+
   const manager = getVipManager(cluster)
   if (!manager || fault.control) return fault
 

@@ -19,6 +19,8 @@ export interface EvaluateOptions {
    * result is `unknown`. Default 20,000.
    */
   budgetMs?: number
+  /** False omits the property `hashes-equal`, for a history without access to etcd. */
+  comparesHashes?: boolean
   /** Clock, milliseconds. */
   now?: () => number
 }
@@ -60,7 +62,7 @@ const combineVerdicts = (properties: readonly PropertyVerdict[]): Verdict['verdi
  */
 export const evaluateHistory = (
   history: History,
-  { budgetMs = 20_000, now = () => performance.now() }: EvaluateOptions = {},
+  { budgetMs = 20_000, comparesHashes = true, now = () => performance.now() }: EvaluateOptions = {},
 ): Verdict => {
   const startedMs = now()
   const committed = buildCommittedHistory(history)
@@ -82,7 +84,7 @@ export const evaluateHistory = (
       expired: () => now() - startedMs > budgetMs,
       shrinkExpired: () => now() - startedMs > budgetMs * 1.5,
     }),
-    checkHashes(history.hashes),
+    ...(comparesHashes ? [checkHashes(history.hashes)] : []),
   ]
 
   return {

@@ -9,18 +9,18 @@ import type { KubernetesClient } from '../../client/kubernetes.js'
 import { problemError } from '../../model/problem.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 
-const drillLabel = 'quorate.dev/drill'
+export const drillLabel = 'quorate.dev/drill'
 /** Label with the computer and the process that uses the namespace. */
-const usedByLabel = 'quorate.dev/used-by'
-const formatUsedBy = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
+export const usedByLabel = 'quorate.dev/used-by'
+export const formatUsedBy = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
 
-const getNamespacePath = (name: string): string => `/api/v1/namespaces/${name}`
+export const getNamespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 /**
  * Whether the process exited without removing its namespace. False for processes on other
  * computers, whose state is unknown.
  */
-const isOrphaned = (usedBy: string | undefined): boolean => {
+export const isOrphaned = (usedBy: string | undefined): boolean => {
   const pid = Number(usedBy?.split('.').at(-1))
   return usedBy === formatUsedBy(pid) && !isRunning(pid)
 }
@@ -48,7 +48,7 @@ export const removeOrphanedNamespaces = async (client: KubernetesClient): Promis
  * deleted in the background. Throws api-unreachable if no API server responds.
  */
 export const createDrillNamespace = async (
-  { cluster, connections }: MeasuredCluster,
+  { cluster, connections }: Pick<MeasuredCluster, 'cluster' | 'connections'>,
   name: string,
   withinMs = 10_000,
 ): Promise<() => Promise<boolean>> => {
@@ -87,7 +87,7 @@ export const createDrillNamespace = async (
  * after five seconds.
  */
 export const waitForNamespaceRemoval = (
-  { connections }: MeasuredCluster,
+  { connections }: Pick<MeasuredCluster, 'connections'>,
   name: string,
   withinMs: number,
   signal: AbortSignal,

@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net'
 import { apiEndpoints, listExternalApiEndpoints } from '../../render/endpoint.js'
 import {
   defaultDeadlines,
@@ -7,7 +8,7 @@ import {
   type Rates,
 } from './clients/protocol.js'
 import { type LoadClient, type LoadClientOptions, startLoadClient } from './clients/start.js'
-import type { MeasuredCluster } from './measured-cluster.js'
+import type { KubeconfigAccess, MeasuredCluster } from './measured-cluster.js'
 import { createDrillNamespace } from './namespace.js'
 import { type Relay, startRelay } from './ssh-relay.js'
 
@@ -20,7 +21,6 @@ const buildLoadClientConfig = (
   run: string,
   rates: Rates,
 ): LoadClientConfig => {
-  const { ca, cert = '', key = '' } = adminTls
   const servers = apiEndpoints(cluster).map(({ name, address, port }) => ({
     name,
     addresses: [{ host: address, port }],
@@ -36,7 +36,7 @@ const buildLoadClientConfig = (
       })),
     },
     apiServers: servers,
-    tls: { ca, cert, key },
+    tls: adminTls,
     serverName: 'kubernetes',
     namespace: getDrillNamespace(run),
     run,
@@ -46,6 +46,33 @@ const buildLoadClientConfig = (
     rates: cluster.balancer === 'node-local' ? { ...rates, newHz: 0 } : rates,
     deadlines: defaultDeadlines,
   }
+}
+
+/** With only a kubeconfig, all requests go to its server. */
+const buildKubeconfigSettings = ({
+  server,
+  login,
+  namespace,
+}: KubeconfigAccess): Partial<LoadClientConfig> => {
+  const { host, serverName } = server
+
+  return {
+    ...login.getCredentials(),
+    apiServers: [],
+    serverName: serverName || (isIPv6(host) ? `[${host}]` : host),
+    namespace,
+  }
+}
+
+/** The load client connects directly, so it needs a relay behind a bastion or an HTTP proxy. */
+const startRelayIfNeeded = ({ cluster, fleet, kubeconfig }: MeasuredCluster): Relay | undefined => {
+  if (kubeconfig?.usesProxy) {
+    return startRelay(cluster, (_gateway, ...target) => kubeconfig.server.dial(...target))
+  }
+
+  return fleet.dialFrom && fleet.dialsThroughSsh?.()
+    ? startRelay(cluster, fleet.dialFrom)
+    : undefined
 }
 
 /**
@@ -86,17 +113,21 @@ export const startClients = async (
   access: MeasuredCluster,
   { run = generateRunId(), rates = defaultRates, ...options }: ClientsOptions = {},
 ): Promise<Clients> => {
-  const removeNamespace = await createDrillNamespace(access, getDrillNamespace(run))
-  const { cgroups, cluster, fleet } = access
-  const relay =
-    fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
+  const { cgroups, kubeconfig } = access
+  const removeNamespace = kubeconfig
+    ? undefined
+    : await createDrillNamespace(access, getDrillNamespace(run))
+  const relay = startRelayIfNeeded(access)
 
   // This cannot collide with a machine's cgroup, because machine names have no underscore.
   const cgroupName = `load_${run}`
 
   const cleanUp = async (): Promise<void> => {
     relay?.close()
-    const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(cgroupName)])
+    const [isRemoved] = await Promise.all([
+      removeNamespace?.() ?? true,
+      cgroups?.remove(cgroupName),
+    ])
     if (!isRemoved) {
       options.onProblem?.(
         `the Kubernetes namespace ${getDrillNamespace(run)} was not removed; to remove it, run quorate heal`,
@@ -112,7 +143,10 @@ export const startClients = async (
         }
       : {}
     const network = access.network === undefined ? {} : { namespace: access.network }
-    const directConfig = buildLoadClientConfig(access, run, rates)
+    const directConfig = {
+      ...buildLoadClientConfig(access, run, rates),
+      ...(kubeconfig && buildKubeconfigSettings(kubeconfig)),
+    }
     const config = relay ? await withRelay(directConfig, relay) : directConfig
 
     const client = await startLoadClient(config, {
@@ -120,6 +154,12 @@ export const startClients = async (
       ...network,
       ...launch,
     })
+
+    if (kubeconfig) {
+      // The login may have been renewed while the process was starting.
+      client.setCredentials(kubeconfig.login.getCredentials())
+      kubeconfig.login.onRenewed(client.setCredentials)
+    }
 
     return {
       ...client,

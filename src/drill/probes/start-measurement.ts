@@ -48,7 +48,7 @@ export const startMeasurement = async (
         owners,
         unseen,
         leaders: [
-          { name: 'etcd leader', intervals: etcdLeader },
+          ...(access.kubeconfig ? [] : [{ name: 'etcd leader', intervals: etcdLeader }]),
           { name: 'controller-manager', intervals: controllerManager },
           { name: 'scheduler', intervals: scheduler },
         ],

@@ -27,11 +27,16 @@ export const assembleReport = (
 ): DrillReport => {
   const { faults, cluster, startedAt } = results
   const domains = evaluateDomains(listFailureDomains(cluster, components), faults)
-  const score = calculateScore(domains, listScoreFindings(faults, checks, startedAt), {
-    now,
-    controls: evaluateControls(faults),
-    ...(maxAgeDays === undefined ? {} : { maxAgeDays }),
-  })
+  const score = calculateScore(
+    domains,
+    listScoreFindings(faults, checks, startedAt, cluster.apiOnly && results.untried?.command),
+    {
+      now,
+      isPartial: results.notApplicable !== undefined,
+      controls: evaluateControls(faults),
+      ...(maxAgeDays === undefined ? {} : { maxAgeDays }),
+    },
+  )
 
   const report: DrillReport = { v: 1, ...results, domains, score }
   return against

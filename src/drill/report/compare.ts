@@ -136,13 +136,22 @@ const compareFault = (
   return { ...measured, ...compareMedians(currentStats, previousStats, noiseMs) }
 }
 
+const describeAccess = ({ cluster }: DrillReport): string =>
+  cluster.apiOnly ? 'kubeconfig' : 'SSH'
+
 const listSetupDifferences = (current: DrillReport, previous: DrillReport): string[] => {
-  const pairs: [string, unknown, unknown][] = [
-    ['quorate', current.quorate, previous.quorate],
-    ['Kubernetes', current.cluster.kubernetesVersion, previous.cluster.kubernetesVersion],
+  const areSettingsKnown = !current.cluster.apiOnly && !previous.cluster.apiOnly
+  const settings: [string, unknown, unknown][] = [
     ['timing profile', current.timing.name, previous.timing.name],
     ['topology', current.cluster.topology, previous.cluster.topology],
     ['balancer', current.cluster.balancer, previous.cluster.balancer],
+  ]
+
+  const pairs: [string, unknown, unknown][] = [
+    ['quorate', current.quorate, previous.quorate],
+    ['Kubernetes', current.cluster.kubernetesVersion, previous.cluster.kubernetesVersion],
+    ['access', describeAccess(current), describeAccess(previous)],
+    ...(areSettingsKnown ? settings : []),
     ['number of machines', current.cluster.machines.length, previous.cluster.machines.length],
     ['CPUs', current.computer.cpus, previous.computer.cpus],
     ['CPU model', current.computer.cpuModel, previous.computer.cpuModel],
@@ -156,6 +165,7 @@ const listSetupDifferences = (current: DrillReport, previous: DrillReport): stri
   const serializeTiming = ({ timing }: DrillReport): string =>
     JSON.stringify({ ...timing, name: '' })
   if (
+    areSettingsKnown &&
     current.timing.name === previous.timing.name &&
     serializeTiming(current) !== serializeTiming(previous)
   ) {

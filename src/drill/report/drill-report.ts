@@ -31,6 +31,8 @@ export interface DrillReport {
   /** Present with `--probe`. */
   applications?: ApplicationReport[]
   untried?: Untried
+  /** Present if the drill had only a kubeconfig. */
+  notApplicable?: Untestable[]
   /** Why the drill stopped early, if it did. */
   ended?: string
   domains: DomainReport[]
@@ -46,6 +48,12 @@ export interface Untried {
   command: string
 }
 
+/** Something that the drill could not reach. */
+export interface Untestable {
+  what: string
+  because: string
+}
+
 export interface ClusterSummary {
   name: string
   kubernetesVersion: string
@@ -58,6 +66,11 @@ export interface ClusterSummary {
    * of a profile.
    */
   observed?: true
+  /**
+   * Set if the drill had only a kubeconfig. `balancer`, `topology` and the report's `timing` then
+   * hold defaults, not facts.
+   */
+  apiOnly?: true
   machines: { name: string; address: string; zone?: string; roles: Role[] }[]
 }
 
@@ -137,6 +150,8 @@ export interface Prediction {
   probe: string
   /** Null if there is no limit. */
   worstMs: number | null
+  /** The settings are unknown, so nothing is predicted, and only `seriousMs` applies. */
+  unknown?: true
   /** The formula with its values. */
   formula: string
   /**

@@ -32,11 +32,14 @@ const renderFaults = (report: DrillReport): Markup => {
   const source = report.cluster.observed
     ? 'the configuration and the findings of quorate doctor'
     : 'the timing profile'
+  const basis = report.cluster.apiOnly
+    ? 'The settings of the cluster are unknown, so a limit takes the place of the prediction.'
+    : `The predictions are calculated from ${source}.`
 
   return renderSection(
     'faults',
     'Every fault: predicted and measured',
-    `The outage for a client that opens a new connection to the endpoint for each request. The predictions are calculated from ${source}.`,
+    `The outage for a client that opens a new connection to the endpoint for each request. ${basis}`,
     faultTable(report),
   )
 }
@@ -57,6 +60,20 @@ const renderSafety = (report: DrillReport): Markup =>
     'Checked with the recorded history of all requests.',
     renderSafetyTable(report),
   )
+
+const renderNotApplicable = ({ notApplicable }: DrillReport): Markup | undefined => {
+  const items = notApplicable?.map(({ what, because }) => html`<li><b>${what}</b>: ${because}</li>`)
+
+  return (
+    items &&
+    renderSection(
+      'not-applicable',
+      'Not applicable',
+      'The drill had only a kubeconfig, so it proves nothing about the following.',
+      html`<div class="card pad"><ul class="plain">${items}</ul></div>`,
+    )
+  )
+}
 
 const renderComparison = ({ comparison }: DrillReport): Markup | undefined =>
   comparison &&
@@ -107,7 +124,7 @@ height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">\
 ${renderHero(report, summary)}${report.applications && renderApplications(report)}
 ${renderFaults(report)}
 ${renderDomains(report)}
-${renderSafety(report)}
+${renderSafety(report)}${renderNotApplicable(report)}
 ${renderComparison(report)}
 <section aria-labelledby="details"><h2 id="details">Each fault</h2>\
 <p class="note">Time zero is when the fault took effect. \

@@ -15,11 +15,12 @@ const formatSeconds = (ms: number): string => (Math.max(0, ms) / 1000).toFixed(3
 
 const listProperties = (fault: FaultReport): [string, string][] => {
   const probe = getPrimaryProbe(fault)
-  const { worstMs, formula } = fault.predicted
+  const { worstMs, formula, seriousMs } = fault.predicted
   const entries: [string, string | undefined][] = [
     ['probe', probe?.probe ?? fault.predicted.probe],
     ['predicted_ms', worstMs === null ? undefined : String(Math.round(worstMs))],
     ['predicted_by', formula],
+    ['limit_ms', seriousMs?.toString()],
     ['measured_span_ms', probe && String(Math.round(probe.spanMs))],
     ['measured_longest_ms', probe && String(Math.round(probe.longestMs))],
     ['failed_requests', probe && String(probe.failed)],

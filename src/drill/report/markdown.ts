@@ -3,8 +3,9 @@ import type { DrillReport, FaultReport } from './drill-report.js'
 import { formatExplanations } from './explanation.js'
 import { formatInteger, formatMemorySize, formatMs, formatUtcMinute, plural } from './format.js'
 import { describeDrillLoad } from './load.js'
+import { formatPredictedOutage } from './prediction.js'
 import { summarizeReport } from './summary.js'
-import { describeTimingSource } from './timing-source.js'
+import { describeTimingSource, listLayoutFacts } from './timing-source.js'
 import { getPrimaryProbe } from './verdict.js'
 import { formatHolderOverlaps } from './virtual-ip.js'
 
@@ -35,11 +36,10 @@ const formatRedundancy = ({ back, tookMs }: FaultReport['redundancy']): string =
 
 const renderFaultRow = (fault: FaultReport): string[] => {
   const probe = getPrimaryProbe(fault)
-  const { worstMs } = fault.predicted
   return [
     escapeText(fault.title) + (fault.control ? ' (control)' : ''),
     escapeText(fault.victim.machines.join(', ') || fault.victim.role),
-    worstMs === null ? 'no bound' : formatMs(worstMs),
+    formatPredictedOutage(fault.predicted),
     probe ? formatMs(probe.spanMs) : '-',
     probe ? formatMs(probe.longestMs) : '-',
     probe ? `${formatInteger(probe.failed)} of ${formatInteger(probe.total)}` : '-',
@@ -105,8 +105,7 @@ const renderSummary = (report: DrillReport): string[] => {
     formatUtcMinute(report.startedAt),
     `quorate ${escapeText(report.quorate)}`,
     `Kubernetes ${escapeText(cluster.kubernetesVersion)}`,
-    escapeText(cluster.topology),
-    escapeText(cluster.balancer),
+    ...listLayoutFacts(cluster).map(escapeText),
     escapeText(describeTimingSource(report)),
     `took ${formatMs(report.tookMs)}`,
   ]
@@ -203,8 +202,16 @@ const renderComparison = ({ comparison }: DrillReport): string[] => {
   ]
 }
 
+const renderNotApplicable = ({ notApplicable }: DrillReport): string[] => {
+  if (!notApplicable) return []
+
+  const rows = notApplicable.map(({ what, because }) => [what, because].map(escapeText))
+  return ['## Not applicable', '', ...renderTable(['What', 'Because'], rows), '']
+}
+
 const renderEnvironment = ({ computer, cluster, load }: DrillReport): string[] => {
-  const provider = computer.lab ? 'Lab on one computer' : 'Hosts over SSH'
+  const hostAccess = cluster.apiOnly ? 'Nodes through the API' : 'Hosts over SSH'
+  const provider = computer.lab ? 'Lab on one computer' : hostAccess
   const system = [
     `${computer.cpus} x ${escapeText(computer.cpuModel)}`,
     formatMemorySize(computer.memoryBytes),
@@ -232,6 +239,7 @@ export const renderMarkdownReport = (report: DrillReport): string =>
     ...renderApplications(report),
     ...renderFaults(report),
     ...renderDomains(report),
+    ...renderNotApplicable(report),
     ...renderComparison(report),
     ...renderEnvironment(report),
   ].join('\n')

@@ -52,6 +52,8 @@ export interface ScoreOptions {
   maxAgeDays?: number
   /** Result of the controls, which test the detection. */
   controls: 'passed' | 'failed' | 'not run'
+  /** The drill could not reach every part of the cluster. */
+  isPartial?: boolean
 }
 
 const evidenceFactors: Record<Evidence, number> = {
@@ -147,6 +149,7 @@ export const calculateScore = (
     )
   }
 
+  if (options.isPartial) lowerCap(unprovenCap, 'parts of the drill are not applicable')
   if (controls !== 'passed') lowerCap(unprovenCap, 'the controls were not run')
   if (controls === 'failed') {
     return {
@@ -172,8 +175,11 @@ export const calculateScore = (
   return { value: Math.min(cap, share), cap, share, because: deductions, findings: agedFindings }
 }
 
-const suggestNextStep = ({ id, verdict, explainedBy = [] }: FaultReport): string => {
-  const rerunCommand = `quorate drill --only ${id}`
+const suggestNextStep = (
+  { id, verdict, explainedBy = [] }: FaultReport,
+  command = 'quorate drill',
+): string => {
+  const rerunCommand = `${command} --only ${id}`
   if (explainedBy[0]) return `quorate explain ${explainedBy[0].rule}`
 
   return verdict === 'fail'
@@ -183,7 +189,7 @@ const suggestNextStep = ({ id, verdict, explainedBy = [] }: FaultReport): string
 
 const findingVerdicts = { pass: 'True', fail: 'False', 'not-evaluated': 'Unknown' } as const
 
-const toFaultFinding = (fault: FaultReport, drilledAt: string): Finding => {
+const toFaultFinding = (fault: FaultReport, drilledAt: string, command?: string): Finding => {
   const finding: Finding = {
     id: `fault/${fault.id}`,
     title: fault.title,
@@ -195,10 +201,10 @@ const toFaultFinding = (fault: FaultReport, drilledAt: string): Finding => {
   if (fault.verdict === 'pass') return finding
 
   const reasons = fault.reasons.map((reason) => reason.says).join('; ')
-  return { ...finding, says: reasons, next: suggestNextStep(fault) }
+  return { ...finding, says: reasons, next: suggestNextStep(fault, command) }
 }
 
-const toCheckFinding = (check: CheckResult): Finding => {
+const toCheckFinding = (check: CheckResult, checkCommand: string): Finding => {
   const finding: Finding = {
     id: check.id,
     title: check.claim,
@@ -209,21 +215,24 @@ const toCheckFinding = (check: CheckResult): Finding => {
   }
   if (check.verdict === 'True') return finding
 
-  const next = check.problem ? `quorate explain ${check.problem.code}` : 'quorate check'
+  const next = check.problem ? `quorate explain ${check.problem.code}` : checkCommand
   return { ...finding, says: `after the last fault, ${check.evidence}`, next }
 }
 
 /**
  * Findings of a drill: each fault (whole machines count double), and each check about the live
- * cluster that cannot be drilled.
+ * cluster that cannot be drilled. `kubeconfigCommand` repeats a drill that had only a kubeconfig.
  */
 export const listScoreFindings = (
   faults: readonly FaultReport[],
   checks: readonly CheckResult[],
   drilledAt: string,
+  kubeconfigCommand?: string,
 ): Finding[] => [
   ...faults
     .filter((fault) => fault.control === undefined)
-    .map((fault) => toFaultFinding(fault, drilledAt)),
-  ...checks.map(toCheckFinding),
+    .map((fault) => toFaultFinding(fault, drilledAt, kubeconfigCommand)),
+  ...checks.map((check) =>
+    toCheckFinding(check, kubeconfigCommand ? `${kubeconfigCommand} --dry-run` : 'quorate check'),
+  ),
 ]

@@ -185,7 +185,7 @@ const buildConclusion = (
     }
   }
 
-  if (unprovenDomains.length > 0) {
+  if (unprovenDomains.length > 0 || report.notApplicable) {
     return {
       tone: 'good',
       label: 'Passed',

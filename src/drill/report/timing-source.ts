@@ -4,5 +4,14 @@ import type { DrillReport } from './drill-report.js'
 export const describeTimingSource = ({
   cluster,
   timing,
-}: Pick<DrillReport, 'cluster' | 'timing'>): string =>
-  cluster.observed ? 'timing as observed' : `timing profile ${timing.name}`
+}: Pick<DrillReport, 'cluster' | 'timing'>): string => {
+  if (cluster.apiOnly) return 'settings unknown'
+  return cluster.observed ? 'timing as observed' : `timing profile ${timing.name}`
+}
+
+/** Where etcd runs and what balances the API, if the drill could tell. */
+export const listLayoutFacts = ({
+  apiOnly,
+  topology,
+  balancer,
+}: DrillReport['cluster']): string[] => (apiOnly ? [] : [topology, balancer])

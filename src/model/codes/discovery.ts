@@ -63,8 +63,8 @@ login, name it too: quorate adopt --observe USER@HOST OTHER@HOST2`,
     remedy: 'test it: kubectl --kubeconfig {path} get nodes',
     explain: `quorate authenticates with a client certificate, a token, or the exec credential
 plugin of the kubeconfig. It always verifies the server certificate, so it refuses
-insecure-skip-tls-verify. It only reads. The ClusterRole view and the permission to list nodes are
-sufficient; with fewer permissions, it says what it has not inspected.`,
+insecure-skip-tls-verify. doctor only reads. The ClusterRole view and the permission to list nodes
+are sufficient; with fewer permissions, it says what it has not inspected.`,
     exit: 1,
   },
   'Q8308 host-key-unknown-behind-jump': {

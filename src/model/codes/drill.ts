@@ -53,9 +53,9 @@ To fix it: run quorate heal when the other machines are healthy.`,
     message: '{fault}: only available on machines that quorate created on this computer',
     remedy:
       'leave this fault out, or drill the same file in a lab: quorate up prod.yaml, then QUORATE_PLACE=lab quorate drill prod.yaml',
-    explain: `To cut the power of a machine or freeze all its CPUs, quorate must control it from
-outside. It can do that only for the machines that it created. On existing hosts, a drill skips
-these faults and says so in its report.`,
+    explain: `To freeze a machine, or to start all machines in random order, quorate must have created
+them. On existing hosts, a drill skips these faults and says so in its report. Other power faults
+run there with --power-off and --power-on.`,
     exit: 2,
   },
   'Q6016 ambiguous-machine-name': {

@@ -19,6 +19,8 @@ import type { HostsLocked } from './context.js'
 export interface ClusterToLock {
   cluster: { name: string; machines?: readonly { name: string }[] }
   state: { providerName: ProviderName }
+  /** Names the lock and the journal, if the name of the cluster is not unique. */
+  stateName?: string
 }
 
 interface LocalLockOptions extends Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'> {
@@ -51,22 +53,22 @@ export const withLocalLocks = async <T>(
   let outcome = { ok: false, changed: 0 }
 
   try {
-    for (const { cluster, state } of clusters) {
+    for (const { cluster, state, stateName = cluster.name } of clusters) {
       const lock = await takeLock(
-        getLockPath(cluster.name, state.providerName),
+        getLockPath(stateName, state.providerName),
         commandName,
         () => new Date(),
       )
       resources.unshift(lock)
     }
 
-    const [{ cluster, state }] = clusters
+    const [{ cluster, state, stateName = cluster.name }] = clusters
     if (!commandsAllowedOnObserved.test(commandName)) {
       await requireNotObserved(getStateDir(cluster.name, state.providerName))
     }
 
     if (!skipsJournal) {
-      const path = getJournalPath(cluster.name, state.providerName)
+      const path = getJournalPath(stateName, state.providerName)
       const journal = await openJournal(path, { listen, emit })
       resources.unshift({ release: journal.close })
     }
@@ -159,8 +161,8 @@ const listClustersToLock = (
 
 /** Throws cluster-locked if `withLocalLocks` would. Takes no lock. */
 export const requireLocallyUnlocked = async (clusters: readonly ClusterToLock[]): Promise<void> => {
-  for (const { cluster, state } of clusters) {
-    await requireFreeLock(getLockPath(cluster.name, state.providerName), () => new Date())
+  for (const { cluster, state, stateName = cluster.name } of clusters) {
+    await requireFreeLock(getLockPath(stateName, state.providerName), () => new Date())
   }
 }
 

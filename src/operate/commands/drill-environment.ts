@@ -1,54 +1,45 @@
 // Connects the drill runner (src/drill) to a running cluster, by implementing `DrillEnvironment`:
 // health checks, fault injection, client measurements and the final consistency checks.
 
-import { readFile } from 'node:fs/promises'
-import { cpus, release, totalmem } from 'node:os'
+import { release } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import { checkAfterRestart, checkCluster } from '../../check/run-checks.js'
 import { waitForChecks } from '../../check/wait.js'
+import { readComputerFacts } from '../../drill/computer-facts.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
+import { detectForeignVirtualIp } from '../../drill/faults/foreign-virtual-ip.js'
 import type { HostsState } from '../../drill/faults/host-safety.js'
 import { openFault } from '../../drill/faults/inject/open-fault.js'
+import { findLocalHosts } from '../../drill/faults/local-machines.js'
 import type { DrillScope } from '../../drill/faults/scope.js'
 import { faultTable, type KernelReleases } from '../../drill/faults/table.js'
 import { undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
 import { createApiServerSource, createEtcdMemberSource } from '../../drill/final-state.js'
-import { predictFault } from '../../drill/predict.js'
+import { createPredictor } from '../../drill/outage-limits.js'
 import { waitForNamespaceRemoval } from '../../drill/probes/namespace.js'
 import { watchFromOutside } from '../../drill/probes/samplers/from-outside.js'
 import { listDnsNodes } from '../../drill/probes/samplers/roles.js'
 import { generateRunId, getDrillNamespace } from '../../drill/probes/start-clients.js'
 import { startMeasurement } from '../../drill/probes/start-measurement.js'
-import type { ComputerFacts } from '../../drill/report/drill-report.js'
+import { withPower } from '../../drill/with-power.js'
 import { compareStores } from '../../etcd/hashes.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
-import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
+import { balancers, type Cluster, hasAnyVirtualIp } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
 import type { Session } from '../access/session.js'
 import { getObserveOptions } from '../change/check-steps.js'
 import { toMeasuredCluster } from '../change/measured-cluster.js'
 import type { Provider } from '../provider/provider.js'
 import { trackDnsPlacement } from './drill-dns.js'
+import type { DrillRequest } from './drill-request.js'
+import { getHostsPower } from './drill-scope.js'
 
 /** A long interval, because checks take CPU time that the cluster needs to recover. */
 const checkIntervalMs = 1000
 
 const namespaceRemovalTimeoutMs = 60_000
-
-const readComputerFacts = async (isLab: boolean): Promise<ComputerFacts> => {
-  const osRelease = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
-  return {
-    lab: isLab,
-    cpus: cpus().length,
-    cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
-    memoryBytes: totalmem(),
-    kernel: release(),
-    os: /^PRETTY_NAME="?([^"\n]*)/m.exec(osRelease)?.[1] ?? 'unknown',
-    node: process.version,
-  }
-}
 
 /**
  * Reads each machine's kernel version, and which fault injection tools it is missing. Skips
@@ -109,14 +100,15 @@ export const buildDrillEnvironment = async (
   session: Session,
   provider: Provider,
   scope: DrillScope,
-  probes?: readonly string[],
+  request: DrillRequest,
 ): Promise<DrillEnvironment> => {
-  const { cluster, fleet, lab } = scope
+  const { fleet, lab } = scope
+  const cluster = await detectForeignVirtualIp(scope.cluster, fleet)
   const checkOptions = await getObserveOptions(session)
   const measurementTarget = await toMeasuredCluster(
     { ...session, cluster, fleet },
     provider,
-    probes,
+    request.probes,
   )
   const { connections } = measurementTarget
 
@@ -127,6 +119,7 @@ export const buildDrillEnvironment = async (
 
   const readHostState = async (): Promise<HostsState> => ({
     ...missingTools,
+    localMachines: await findLocalHosts(scope),
     dns: await listDnsNodes(connections.anyServer).catch(fallBackTo([])),
   })
 
@@ -162,15 +155,16 @@ export const buildDrillEnvironment = async (
     return [...apiServers, ...etcdMembers]
   }
 
-  return {
+  const environment: DrillEnvironment = {
     cluster,
     timing: session.ctx.timing,
     computer: await readComputerFacts(lab !== undefined),
     kernels,
     ...(lab ? {} : { readHostsState: readHostState }),
     suspendedMs,
-    mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
-    predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),
+    mayHold: hasAnyVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
+    predict: createPredictor(cluster, request, { dnsOnControlPlane: dns.isOnControlPlane }),
+    applicationLimitMs: request.maxApplicationOutageMs,
     restoreDns: dns.restore,
     check: (only) =>
       only ? checkCluster({ ...checkOptions, only }) : checkAfterRestart(checkOptions),
@@ -194,4 +188,8 @@ export const buildDrillEnvironment = async (
     hashes: (signal) => readEtcdHashes(connections.etcd, signal),
     undoOpenFaults: () => revertOpenFaults(scope),
   }
+
+  return lab
+    ? environment
+    : withPower(environment, getHostsPower(scope, request), connections.endpoint)
 }

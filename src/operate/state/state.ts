@@ -69,6 +69,10 @@ export const getDrillsDir = (
   root: string = getStateRoot(),
 ): string => buildDrillsPath(root, cluster, providerName)
 
+/** The records of the machines that a drill has turned off with the operator's switch. */
+export const getPoweredOffDir = (cluster: string): string =>
+  join(getStateRoot(), 'powered-off', cluster)
+
 const clusterExists = (cluster: string, providerName: ProviderName): boolean =>
   existsSync(
     providerName === 'lab'

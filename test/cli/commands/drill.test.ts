@@ -273,7 +273,7 @@ describe('quorate drill', () => {
 
     expect(status).toBe(0)
     expect(out).toMatch(/etcd-leader-kill +process +etcd leader +\S+ (s|ms) +etcd leader killed/)
-    expect(out).toMatch(/left out: only machines created by quorate .*: .*holder-power/)
+    expect(out).toMatch(/left out: it needs --power-off and --power-on.*: holder-power/)
     expect(out).toContain('control, must-fail')
   })
 })

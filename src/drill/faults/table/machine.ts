@@ -1,13 +1,14 @@
 // Whole-machine faults. `FaultSpec` (../fault.ts) documents the fields. The holder is the balancer
 // that has the virtual IP.
 
+import { requiresManagedCluster } from '../../../model/condition.js'
 import {
   always,
+  withAnyVirtualIp,
   withEtcdMajority,
   withHostedControlPlane,
   withoutZones,
   withSeparateWorkers,
-  withVirtualIp,
   withWorkers,
   withZones,
 } from '../conditions.js'
@@ -43,6 +44,17 @@ const effectWithinMs: Record<MachineFaultKind, number> = {
   'power-cycle': 30_000,
 }
 
+/** A host can reboot itself, and the operator can supply a power switch. */
+const limitsOnHosts: Record<MachineFaultKind, Pick<FaultSpec, 'riskOnHosts' | 'labOnly'>> = {
+  power: {},
+  freeze: { labOnly: true },
+  reboot: {
+    riskOnHosts:
+      "a reboot terminates the host's pods without a drain, and a host that does not start needs manual repair",
+  },
+  'power-cycle': { labOnly: true },
+}
+
 type MachineFaultDefinition = Omit<
   FaultSpec,
   | 'category'
@@ -67,20 +79,14 @@ const defineMachineFault = ({ kind, expects, ...rest }: MachineFaultDefinition):
   holdMs: kind === 'freeze' ? 10_000 : 12_000,
   settleMs: 2000,
   effectWithinMs: effectWithinMs[kind],
-  // A host can reboot itself. Cutting its power or freezing it requires access from outside.
-  ...(kind === 'reboot'
-    ? {
-        riskOnHosts:
-          "a reboot terminates the host's pods without a drain, and a host that does not start needs manual repair",
-      }
-    : { labOnly: true as const }),
+  ...limitsOnHosts[kind],
   ...rest,
 })
 
 const holderDefaults = {
   victim: 'virtual IP holder' as const,
   lost: losesMachines,
-  requires: withVirtualIp,
+  requires: withAnyVirtualIp,
 }
 
 const leaderDefaults = {
@@ -238,6 +244,7 @@ export const machineFaults: readonly FaultSpec[] = [
       redundancyMs: 240_000,
     },
     requires: withSeparateWorkers,
+    alsoRequires: [requiresManagedCluster("it needs quorate's test pods")],
   }),
   defineMachineFault({
     id: 'everything-power',

@@ -17,6 +17,7 @@ import { managers } from '../../../virtual-ip/managers.js'
 import {
   findDnsName,
   withAnnouncements,
+  withAnyVirtualIp,
   withDnsName,
   withEtcdMajority,
   withMultipleApiServers,
@@ -24,8 +25,9 @@ import {
   withTwoBalancers,
   withVirtualIp,
   withWorkers,
+  withZones,
 } from '../conditions.js'
-import { losesMachines, losesNothing } from '../failure-domains.js'
+import { losesMachines, losesNothing, losesZones } from '../failure-domains.js'
 import type { FaultSpec } from '../fault.js'
 import { getNodeOutageToleranceMs, nodesNotReadyRisk } from '../host-safety.js'
 import { buildManagerFaultFields } from '../vip-manager.js'
@@ -58,7 +60,7 @@ const warnIfRunsWorkloads =
 
 const holderDefaults = {
   victim: 'virtual IP holder' as const,
-  requires: withVirtualIp,
+  requires: withAnyVirtualIp,
   riskOnHosts: warnIfRunsWorkloads('balancer'),
 }
 
@@ -67,6 +69,14 @@ const leaderDefaults = {
   requires: withEtcdMajority,
   riskOnHosts: warnIfRunsWorkloads('etcd'),
 }
+
+const powerLossStandIn = {
+  drop: () => allPackets,
+  replacesPowerLoss: true,
+  riskOnHosts: 'it cuts off application pods',
+  // A balancer among the victims hears no other, so it takes the virtual IP.
+  expects: { causesTwoHolders: true },
+} as const
 
 const victimByPartition = {
   'the holder and the others': 'virtual IP holder',
@@ -128,6 +138,26 @@ export const networkFaults: readonly FaultSpec[] = [
     ...leaderDefaults,
   }),
   definePacketFault({
+    id: 'worker-isolated',
+    title: 'Worker cut off',
+    description: 'In both directions. Its pods keep running, but Services must stop using them.',
+    victim: 'worker',
+    lost: losesMachines,
+    predicted: 'nothing',
+    requires: withWorkers,
+    ...powerLossStandIn,
+  }),
+  definePacketFault({
+    id: 'zone-isolated',
+    title: 'Whole zone cut off',
+    description: 'All machines of one zone at the same time, also from each other.',
+    victim: 'zone',
+    lost: losesZones,
+    predicted: 'zone-lost',
+    requires: withZones,
+    ...powerLossStandIn,
+  }),
+  definePacketFault({
     id: 'control-plane-deaf',
     title: 'Control plane with the etcd leader receives no packets',
     description:
@@ -177,6 +207,7 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: losesNothing,
     predicted: 'holder-cut-off',
     ...holderDefaults,
+    requires: withVirtualIp,
     riskOnHosts: (cluster) =>
       listMachinesWithRole(cluster, 'balancer').some((balancer) =>
         nodes(cluster).includes(balancer),

@@ -10,7 +10,7 @@ import type { MeasuredCluster } from '../measured-cluster.js'
 import { runAgents } from '../samplers/request-agents.js'
 import type { Series } from '../samples.js'
 import { probeFromComputer } from './from-computer.js'
-import { buildServiceAgents } from './from-pods.js'
+import { buildServiceAgents, buildServiceQueries } from './from-pods.js'
 import { locateProbe } from './locate.js'
 import type { Probe } from './probe.js'
 import { explainApplicationNotReady } from './readiness.js'
@@ -54,7 +54,7 @@ export const startApplications = async (
   access: MeasuredCluster,
   probes: readonly Probe[],
 ): Promise<Applications> => {
-  const { cluster, fleet, connections } = access
+  const { cluster, fleet, connections, kubeconfig } = access
   const client = await connections.anyServer.ready(10_000)
   if (!client) {
     throw problemError('api-unreachable', {
@@ -72,8 +72,16 @@ export const startApplications = async (
   )
   const externalProbes = locatedProbes.filter(({ clusterIp }) => clusterIp === undefined)
 
+  const serviceSender =
+    kubeconfig && serviceProbes.length > 0
+      ? await kubeconfig.startProbePods(
+          'applications',
+          buildServiceQueries(serviceProbes, intervalMs),
+        )
+      : runAgents(access, buildServiceAgents(cluster, serviceProbes, intervalMs))
+
   const senders = [
-    runAgents(access, buildServiceAgents(cluster, serviceProbes, intervalMs)),
+    serviceSender,
     ...(externalProbes.length > 0
       ? [probeFromComputer((...args) => fleet.dial(...args), externalProbes, intervalMs)]
       : []),
@@ -100,7 +108,13 @@ export const startApplications = async (
       const recentSeries = getSeries(monotonicMs() - readinessWindowMs, monotonicMs())
       for (const [i, facts] of currentFacts.entries()) {
         const probeSeries = recentSeries.filter(({ probe }) => probe === facts.url)
-        const reason = explainApplicationNotReady(facts, previousFacts[i], probeSeries, fleet.isLab)
+        const reason = explainApplicationNotReady(
+          facts,
+          previousFacts[i],
+          probeSeries,
+          fleet.isLab,
+          kubeconfig?.namespace,
+        )
         if (reason === undefined) continue
 
         lastFailure = { probe: facts.url, reason }

@@ -1,7 +1,11 @@
 import { type Cluster, type MachineSpec, workers } from '../../../model/cluster.js'
 import { withLogins } from '../../../model/condition.js'
 import { renderProbePodScript } from '../samplers/in-cluster.js'
-import { type AgentQuery, renderOnNodeScript } from '../samplers/in-cluster-script.js'
+import {
+  type AgentQuery,
+  type NamedQuery,
+  renderOnNodeScript,
+} from '../samplers/in-cluster-script.js'
 import type { RequestAgent } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
@@ -11,9 +15,8 @@ import type { Probe } from './probe.js'
  */
 const maxSenders = 3
 
-/** Selects the workers that send the requests, from as many different zones as possible. */
-const selectSenders = (cluster: Cluster): MachineSpec[] => {
-  const candidates = workers(withLogins(cluster))
+/** Selects the nodes that send requests, from as many different zones as possible. */
+export const selectSenders = (candidates: readonly MachineSpec[]): MachineSpec[] => {
   const firstOfZone = candidates.filter(
     (machine) => candidates.find(({ zone }) => zone === machine.zone) === machine,
   )
@@ -41,6 +44,15 @@ export const buildProbeQuery = (
   expect: '^HTTP/1\\.[01] [23]\\d\\d',
 })
 
+export const buildServiceQueries = (
+  probes: readonly (Probe & { clusterIp: string })[],
+  intervalMs: number,
+): NamedQuery[] =>
+  probes.map((probe, i) => ({
+    ...buildProbeQuery(probe, probe.clusterIp, `application${i}`, intervalMs),
+    probe: probe.url,
+  }))
+
 /**
  * Agents that send requests to the cluster IPs of Services, as other pods do. Without test pods,
  * they send from the workers.
@@ -52,14 +64,11 @@ export const buildServiceAgents = (
 ): RequestAgent[] => {
   if (probes.length === 0) return []
 
-  const getKey = (position: number): string => `application${position}`
-  const queries = probes.map((probe, i) =>
-    buildProbeQuery(probe, probe.clusterIp, getKey(i), intervalMs),
-  )
+  const queries = buildServiceQueries(probes, intervalMs)
   const script = cluster.observed ? renderOnNodeScript(queries) : renderProbePodScript(queries)
-  const classes = probes.map(({ url }, i) => ({ key: getKey(i), probe: url, intervalMs }))
+  const classes = queries.map(({ key, probe }) => ({ key, probe, intervalMs }))
 
-  return selectSenders(cluster).map(({ name }) => ({
+  return selectSenders(workers(withLogins(cluster))).map(({ name }) => ({
     machine: name,
     classes,
     script: () => script,

@@ -1,3 +1,4 @@
+import { probeNamespace } from '../../../render/probe.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
 import { joinWithAnd } from '../../report/format.js'
 import { successesToRecover } from '../measure.js'
@@ -11,6 +12,7 @@ const findFailureHint = (
   { service, replicas }: ApplicationFacts,
   reason: string,
   isLab: boolean,
+  senderNamespace: string,
 ): string | undefined => {
   if (service === undefined) {
     return isLab
@@ -22,7 +24,7 @@ const findFailureHint = (
   if (replicas?.every(({ ready }) => !ready)) return describeUnreadyReplicas(replicas)
 
   return reason === 'connect timeout'
-    ? 'a NetworkPolicy may exclude the namespace quorate-system, from which the requests come'
+    ? `a NetworkPolicy may exclude the namespace ${senderNamespace}, from which the requests come`
     : undefined
 }
 
@@ -39,12 +41,13 @@ export const explainApplicationNotReady = (
   previousFacts: ApplicationFacts | undefined,
   recentSeries: readonly Series[],
   isLab: boolean,
+  senderNamespace: string = probeNamespace,
 ): string | undefined => {
   const samples = recentSeries.flatMap((series) => series.samples).filter((sample) => !sample.void)
   const failures = samples.filter(({ ok }) => !ok)
   const reason = failures.at(-1)?.why
   if (reason !== undefined) {
-    const hint = findFailureHint(facts, reason, isLab)
+    const hint = findFailureHint(facts, reason, isLab, senderNamespace)
     return `${failures.length} of ${samples.length} requests failed (${reason})${hint ? `; ${hint}` : ''}`
   }
 

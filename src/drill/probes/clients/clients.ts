@@ -25,7 +25,11 @@ export const createPerRequestClient = (
   call: async (request, untilMs) => {
     const socket = await openTls(server, 'http/1.1', { connectMs: timeouts.connectMs, untilMs })
     try {
-      return await sendHttp1Request(socket, { ...request, close: true }, untilMs)
+      return await sendHttp1Request(
+        socket,
+        { ...request, token: server.token, close: true },
+        untilMs,
+      )
     } finally {
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
@@ -61,8 +65,9 @@ export const createKeepAliveClient = (
     }
 
     try {
-      const response = await sendHttp1Request(socket, request, untilMs)
-      if (!response.keep) dropConnection()
+      const response = await sendHttp1Request(socket, { ...request, token: server.token }, untilMs)
+      // After 401, a new connection presents the renewed certificate.
+      if (!response.keep || response.status === 401) dropConnection()
       return response
     } catch (error) {
       dropConnection()

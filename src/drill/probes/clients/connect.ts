@@ -1,7 +1,7 @@
 // Opens the TCP and TLS connections of the drill's load client. A failure names the stage that it
 // happened in, which tells whether a write may have reached the server.
 
-import type { Socket } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import { ConnectTimeoutError, connectTcp } from '../../../base/connect-tcp.js'
@@ -69,6 +69,8 @@ interface Deadlines {
 export interface TlsTarget {
   addresses: readonly ServerAddress[]
   context: SecureContext
+  /** A bearer token for every request. */
+  token?: string | undefined
   serverName: string
   /** Lets the drill simulate an outage by redirecting connections to a port that never responds. */
   path?: NetworkPath
@@ -130,11 +132,15 @@ const openTlsToAddress = async (
     throw new RequestFailure('connect', 'reset')
   }
 
+  // The server name of a TLS handshake must not be an IP address.
+  const host = server.serverName.replace(/^\[|\]$/g, '')
+  const identity = isIP(host) ? { host } : { servername: host }
+
   return await new Promise((resolve, reject) => {
     const socket = tlsConnect({
       socket: tcpSocket,
       secureContext: server.context,
-      servername: server.serverName,
+      ...identity,
       ALPNProtocols: [protocol],
     })
 

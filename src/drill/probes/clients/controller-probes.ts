@@ -2,7 +2,7 @@ import { monotonicMs, pause } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { RequestFailure, type TlsTarget } from './connect.js'
 import type { Http2Client } from './http2.js'
-import type { ProbeObject } from './objects.js'
+import { type ProbeObject, restrictedSecurityContext, setLabel } from './objects.js'
 import type { RequestClass } from './protocol.js'
 import type { SampleBuffer } from './sample-buffer.js'
 
@@ -155,12 +155,7 @@ export class ControllerProbes {
   }
 }
 
-const restrictedSecurityContext = {
-  allowPrivilegeEscalation: false,
-  capabilities: { drop: ['ALL'] },
-  runAsNonRoot: true,
-  seccompProfile: { type: 'RuntimeDefault' },
-}
+const labels = { [setLabel]: 'controllers' }
 
 /** Never starts, because no node has this label. */
 const podSpec = {
@@ -174,14 +169,14 @@ const podSpec = {
 const buildPod = (name: string): unknown => ({
   apiVersion: 'v1',
   kind: 'Pod',
-  metadata: { name },
+  metadata: { name, labels },
   spec: podSpec,
 })
 
 const buildReplicaSet = (name: string): unknown => ({
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
-  metadata: { name },
+  metadata: { name, labels },
   spec: {
     replicas: 0,
     selector: { matchLabels: { app: name } },

@@ -8,6 +8,7 @@ export interface ProbeRequest {
   method: string
   path: string
   host: string
+  token?: string | undefined
   body?: string
   /** Content type of the body; default application/json. */
   contentType?: string
@@ -24,12 +25,14 @@ export interface PlainResponse {
 
 const buildHeaders = ({
   host,
+  token,
   body,
   contentType = 'application/json',
   close,
 }: ProbeRequest): Record<string, string | number> => ({
   host,
   accept: 'application/json',
+  ...(token ? { authorization: `Bearer ${token}` } : {}),
   connection: close ? 'close' : 'keep-alive',
   ...(body === undefined
     ? {}

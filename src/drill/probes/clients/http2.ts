@@ -70,7 +70,7 @@ export class Http2Client implements ProbeClient {
     const session = await this.#getSession(untilMs)
     const chunks: Buffer[] = []
     return await new Promise((resolve, reject) => {
-      const pendingRequest = new PendingRequest(session, request, (chunk) => chunks.push(chunk))
+      const pendingRequest = this.#startRequest(session, request, (chunk) => chunks.push(chunk))
       const timer = setTimeout(
         () => pendingRequest.abort('timeout'),
         Math.max(1, untilMs - monotonicMs()),
@@ -101,7 +101,7 @@ export class Http2Client implements ProbeClient {
     onData: (chunk: Buffer) => void,
   ): Promise<StreamedResponse> {
     const session = await this.#getSession(untilMs)
-    const pendingRequest = new PendingRequest(session, request, onData)
+    const pendingRequest = this.#startRequest(session, request, onData)
     const timer = setTimeout(
       () => pendingRequest.abort('timeout'),
       Math.max(1, untilMs - monotonicMs()),
@@ -124,6 +124,14 @@ export class Http2Client implements ProbeClient {
   close(): void {
     this.#closed = true
     for (const session of this.#openSessions) session.destroy()
+  }
+
+  #startRequest(
+    session: ClientHttp2Session,
+    request: ProbeRequest,
+    onData: (chunk: Buffer) => void,
+  ): PendingRequest {
+    return new PendingRequest(session, { ...request, token: this.server.token }, onData)
   }
 
   #getSession(untilMs: number): Promise<ClientHttp2Session> {
@@ -235,7 +243,7 @@ class PendingRequest {
     this.headersReceived.catch(fallBackTo(undefined))
     this.ended.catch(fallBackTo(undefined))
 
-    const { method, path, host, body } = request
+    const { method, path, host, token, body } = request
     try {
       this.#stream = session.request(
         {
@@ -243,6 +251,7 @@ class PendingRequest {
           ':path': path,
           ':authority': host,
           accept: 'application/json',
+          ...(token ? { authorization: `Bearer ${token}` } : {}),
           ...(body === undefined
             ? {}
             : { 'content-type': request.contentType ?? 'application/json' }),
@@ -260,6 +269,9 @@ class PendingRequest {
       this.status = Number(headers[':status'])
       this.#stage = 'body'
       this.#resolveHeaders()
+
+      // A new session presents the renewed certificate.
+      if (this.status === 401) session.close()
     })
 
     stream.on('data', onData)

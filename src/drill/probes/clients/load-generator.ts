@@ -62,6 +62,7 @@ export class LoadGenerator {
   readonly #classes: RequestClass[] = []
   readonly #cadences: { rate: keyof Rates; cadence: Cadence }[] = []
   readonly #timers: NodeJS.Timeout[] = []
+  readonly #servers: TlsTarget[]
   readonly #watchers: Watcher[]
   readonly #watchProbe: WatchProbe | undefined
   readonly #workload: ConfigMapWorkload
@@ -73,16 +74,22 @@ export class LoadGenerator {
     context: SecureContext,
     private readonly writeLine: (line: LoadClientMessage) => void,
   ) {
-    const { rates, deadlines, namespace, serverName } = config
+    const { rates, deadlines, namespace, serverName, token } = config
     this.#buffer = new SampleBuffer(this.#stalls, config.isRemote)
 
-    const toServer = ({ addresses }: LoadTarget): TlsTarget => ({ addresses, context, serverName })
+    const toServer = ({ addresses }: LoadTarget): TlsTarget => ({
+      addresses,
+      context,
+      token,
+      serverName,
+    })
     const endpoint = { ...toServer(config.endpoint), path: this.path }
     const apiServers = config.apiServers.map((target) => ({
       name: target.name,
       server: toServer(target),
     }))
 
+    this.#servers = [endpoint, ...apiServers.map(({ server }) => server)]
     this.#scheduleReads(endpoint, apiServers)
 
     const watchTargets =
@@ -120,6 +127,10 @@ export class LoadGenerator {
       setInterval(() => this.#reportSamples(), sampleReportIntervalMs),
       setInterval(() => this.#reportUsage(), usageReportIntervalMs),
     )
+  }
+
+  setCredentials(credentials: Pick<TlsTarget, 'context' | 'token'>): void {
+    for (const server of this.#servers) Object.assign(server, credentials)
   }
 
   setRates(rates: Rates): void {

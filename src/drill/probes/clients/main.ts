@@ -5,8 +5,9 @@
 
 import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
-import { createSecureContext } from 'node:tls'
+import { createSecureContext, type SecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
+import type { ApiCredentials } from '../../../client/transport.js'
 import { LoadGenerator } from './load-generator.js'
 import type { LoadClientCommand, LoadClientConfig, LoadClientMessage } from './protocol.js'
 
@@ -37,11 +38,8 @@ try {
 let generator: LoadGenerator | undefined
 let commandQueue: Promise<void> = Promise.resolve()
 
-const startGenerator = (config: LoadClientConfig): LoadGenerator => {
-  const { ca, cert, key } = config.tls
-  const context = createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' })
-  return new LoadGenerator(config, context, writeLine)
-}
+const createContext = ({ tls }: ApiCredentials): SecureContext =>
+  createSecureContext({ ...tls, minVersion: 'TLSv1.2' })
 
 const runCommand = async (command: LoadClientCommand): Promise<void> => {
   if (!generator) return
@@ -63,7 +61,14 @@ const lines = createInterface({ input: process.stdin })
 lines.on('line', (line) => {
   const message = JSON.parse(line) as LoadClientConfig | LoadClientCommand
   if (!('do' in message)) {
-    generator = startGenerator(message)
+    generator = new LoadGenerator(message, createContext(message), writeLine)
+    return
+  }
+
+  // This bypasses the queue, in which a command can take minutes.
+  if (message.do === 'log-in') {
+    const { credentials } = message
+    generator?.setCredentials({ context: createContext(credentials), token: credentials.token })
     return
   }
 

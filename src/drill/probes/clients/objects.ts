@@ -3,6 +3,14 @@
 
 export const setLabel = 'quorate.dev/set'
 
+/** Meets the Pod Security Standard `restricted`. */
+export const restrictedSecurityContext = {
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ['ALL'] },
+  runAsNonRoot: true,
+  seccompProfile: { type: 'RuntimeDefault' },
+}
+
 export const getConfigMapsPath = (namespace: string): string =>
   `/api/v1/namespaces/${namespace}/configmaps`
 

@@ -2,6 +2,7 @@
 // A class is one kind of request with its own rate, and a sample is the result of one request. A
 // set is the group of ConfigMaps (keys) that is written and watched during one fault.
 
+import type { ApiCredentials } from '../../../client/transport.js'
 import type { Operation, WatchEvent } from '../../history/types.js'
 import type { SampleFields } from '../sample-fields.js'
 
@@ -39,14 +40,12 @@ export interface Rates {
   workHz: number
 }
 
-/** First line on the load client's standard input. Private keys are passed only here. */
-export interface LoadClientConfig {
+/** First line on the load client's standard input. Credentials are passed only on that pipe. */
+export interface LoadClientConfig extends ApiCredentials {
   v: 1
   endpoint: LoadTarget
   apiServers: LoadTarget[]
-  /** PEM texts. */
-  tls: { ca: string; cert: string; key: string }
-  /** A name in every API server's certificate. */
+  /** A name or IP address in every API server's certificate, as in a URL. */
   serverName: string
   namespace: string
   /** Unique for this drill. The names of all objects start with it. */
@@ -114,6 +113,8 @@ export type LoadClientCommand =
   | { do: 'rates'; rates: Rates }
   /** Cuts or restores the path to the endpoint. The response is `cut`. */
   | { do: 'path'; cut: boolean }
+  /** Replaces the credentials at once. There is no response. */
+  | { do: 'log-in'; credentials: ApiCredentials }
   | { do: 'stop' }
 
 /** The key of the class, then the sample. */

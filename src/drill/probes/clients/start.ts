@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { discardError, fallBackTo } from '../../../base/trace.js'
+import type { ApiCredentials } from '../../../client/transport.js'
 import { problemError } from '../../../model/problem.js'
 import { packageProgram } from '../../../package.js'
 import type { Operation, WatchEvent } from '../../history/types.js'
@@ -27,6 +28,7 @@ export interface LoadClientOptions {
 
 export interface LoadClient {
   readonly pid: number
+  setCredentials(credentials: ApiCredentials): void
   /** Changes the intervals of all classes. */
   setRates(rates: Rates): Promise<void>
   /** Cuts or restores the route of all classes to the endpoint. */
@@ -134,7 +136,7 @@ class LoadClientProcess {
 
   async begin(config: LoadClientConfig): Promise<LoadClient> {
     const firstMessage = this.#waitForMessage((line) => 'classes' in line, startTimeoutMs)
-    this.child.stdin?.write(`${JSON.stringify(config)}\n`)
+    this.#writeLine(config)
     try {
       await firstMessage
     } catch (error) {
@@ -148,6 +150,7 @@ class LoadClientProcess {
 
     return {
       pid: this.child.pid ?? 0,
+      setCredentials: (credentials) => this.#writeLine({ do: 'log-in', credentials }),
       setRates: async (rates) => {
         await this.#sendCommand({ do: 'rates', rates }, (message) => 'classes' in message)
       },
@@ -176,6 +179,10 @@ class LoadClientProcess {
       figures: () => this.#samples.figures(),
       stop: () => this.#stop(),
     }
+  }
+
+  #writeLine(message: LoadClientConfig | LoadClientCommand): void {
+    this.child.stdin?.write(`${JSON.stringify(message)}\n`)
   }
 
   #createEndedError(): unknown {
@@ -232,7 +239,7 @@ class LoadClientProcess {
     withinMs = commandTimeoutMs,
   ): Promise<LoadClientMessage> {
     const response = this.#waitForMessage(matches, withinMs)
-    this.child.stdin?.write(`${JSON.stringify(command)}\n`)
+    this.#writeLine(command)
     return response
   }
 
@@ -240,7 +247,7 @@ class LoadClientProcess {
     this.#stopping = true
     if (this.#exitReason !== undefined) return
 
-    this.child.stdin?.write(`${JSON.stringify({ do: 'stop' })}\n`)
+    this.#writeLine({ do: 'stop' })
     const timer = setTimeout(() => this.child.kill('SIGKILL'), stopTimeoutMs)
     await this.ended
     clearTimeout(timer)

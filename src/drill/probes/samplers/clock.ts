@@ -2,6 +2,7 @@ import { monotonicMs } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import type { Cluster } from '../../../model/cluster.js'
+import { withLogins } from '../../../model/condition.js'
 
 /**
  * Converts a machine's monotonic clock to that of this computer. Lab machines share this computer's
@@ -58,7 +59,7 @@ export const createMachineClocks = (
     clocks.get(name) ?? new MachineClock(fleet.isLab, 0)
 
   if (!fleet.isLab) {
-    for (const machine of cluster.machines) {
+    for (const machine of withLogins(cluster).machines) {
       void measureRoundTrip(fleet, machine.address, machine.ssh?.port ?? 22).then((ms) => {
         getClock(machine.name).roundTripMs = ms
       })

@@ -26,6 +26,7 @@ export const checkNodeReachability = async ({
   fleet,
 }: Pick<MeasuredCluster, 'cluster' | 'fleet'>): Promise<NodeReachability | undefined> => {
   if (!cluster.observed) return undefined
+  if (cluster.observed.apiOnly) return { senders: [], notes: [] }
 
   const candidates = workers(withLogins(cluster)).slice(0, maxSenders)
   const results = await Promise.all(

@@ -1,5 +1,5 @@
 import { guestFile } from '../../../package.js'
-import { renderPerlCommand } from './perl-prelude.js'
+import { perlPrelude, renderPerlCommand } from './perl-prelude.js'
 
 /** One request that is repeated from inside a pod. */
 export interface AgentQuery {
@@ -12,6 +12,11 @@ export interface AgentQuery {
   send: Uint8Array
   /** Perl pattern that the response must match. */
   expect: string
+}
+
+/** A query with the name of its results in a report. */
+export interface NamedQuery extends AgentQuery {
+  probe: string
 }
 
 /**
@@ -60,3 +65,9 @@ ${renderPerlCommand(perl, ['$pod', ...queries.map(formatQueryArgument)], 'nsente
 /** Renders a script that sends the requests from the host network. PID 1 stands in for the pod. */
 export const renderOnNodeScript = (queries: readonly AgentQuery[]): string =>
   renderPerlCommand(perl, ['1', ...queries.map(formatQueryArgument)])
+
+/** The command of a container that sends the requests. The kubelet reduces each `$$` to `$`. */
+export const renderContainerCommand = (queries: readonly AgentQuery[]): string[] => {
+  const code = `${perlPrelude}${perl}`.replaceAll('$', () => '$$')
+  return ['perl', '-e', code, '1', ...queries.map(formatQueryArgument)]
+}

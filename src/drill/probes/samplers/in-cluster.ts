@@ -13,7 +13,12 @@ import { scaleRate } from '../pace.js'
 import type { ProbeClass } from '../samples.js'
 import { buildDnsQuery, dnsSuccessPattern } from './dns-query.js'
 import type { NodeReachability } from './from-nodes.js'
-import { type AgentQuery, renderInPodScript, renderOnNodeScript } from './in-cluster-script.js'
+import {
+  type AgentQuery,
+  type NamedQuery,
+  renderInPodScript,
+  renderOnNodeScript,
+} from './in-cluster-script.js'
 import type { RequestAgent } from './request-agents.js'
 
 const probes = {
@@ -120,6 +125,11 @@ export const discoverServiceQueries = async (
 
   return queries
 }
+
+export const nameServiceQuery = (query: AgentQuery): NamedQuery => ({
+  ...query,
+  probe: probes[query.key as ProbeKey].probe,
+})
 
 /** Renders a script that sends requests from the network of the probe pod on a machine. */
 export const renderProbePodScript = (queries: readonly AgentQuery[]): string =>

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import type { MeasuredCluster } from '../measured-cluster.js'
+import type { Fleet } from '../../../machine/fleet.js'
+import type { Cluster } from '../../../model/cluster.js'
 import { isVoid, type Sample, type Series } from '../samples.js'
 import { superviseAgent } from './agent.js'
 import { createMachineClocks, type MachineClock } from './clock.js'
@@ -74,36 +75,28 @@ export interface InClusterSampler {
   stop(): void
 }
 
-/**
- * Keeps the agents running until `stop`. A machine that is directly affected by a fault reports
- * nothing, which does not count as a failure.
- */
-export const runAgents = (
-  { cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 'fleet'>,
-  agentSpecs: readonly RequestAgent[],
+/** Delivers the output of an agent to `results`, until the signal aborts. Never throws. */
+type AgentReader = (
+  results: AgentResults,
+  clock: MachineClock,
+  signal: AbortSignal,
+) => Promise<void>
+
+/** Collects the samples of agents until `stop`, however their output reaches this computer. */
+export const collectAgentResults = (
+  sources: readonly (Omit<RequestAgent, 'script'> & { clock: MachineClock; read: AgentReader })[],
 ): InClusterSampler => {
   const controller = new AbortController()
   setMaxListeners(0, controller.signal)
 
-  const getClock = createMachineClocks(cluster, fleet)
-  const agents = agentSpecs.map((agent) => ({
+  const agents = sources.map((agent) => ({
     ...agent,
-    clock: getClock(agent.machine),
     results: new AgentResults(
       (key) => agent.classes.find((requestClass) => requestClass.key === key)?.intervalMs ?? 0,
     ),
   }))
 
-  for (const { machine, clock, results, script } of agents) {
-    void superviseAgent({
-      machine: fleet.machine(machine),
-      script,
-      onLine: (line) => results.line(line, clock),
-      onEnd: (reason) => results.notes.push(reason),
-      idleTimeoutMs,
-      signal: controller.signal,
-    })
-  }
+  for (const { read, results, clock } of agents) void read(results, clock, controller.signal)
 
   return {
     series: (fromMs, toMs) =>
@@ -132,4 +125,31 @@ export const runAgents = (
         .map(({ machine, results }) => ({ machine, lastOutput: results.notes.at(-1) ?? '' })),
     stop: () => controller.abort(),
   }
+}
+
+/**
+ * Keeps the agents running over SSH until `stop`. A machine that is directly affected by a fault
+ * reports nothing, which does not count as a failure.
+ */
+export const runAgents = (
+  { cluster, fleet }: { cluster: Cluster; fleet: Fleet },
+  agents: readonly RequestAgent[],
+): InClusterSampler => {
+  const getClock = createMachineClocks(cluster, fleet)
+
+  const sources = agents.map(({ machine, classes, script }) => {
+    const read: AgentReader = (results, clock, signal) =>
+      superviseAgent({
+        machine: fleet.machine(machine),
+        script,
+        onLine: (line) => results.line(line, clock),
+        onEnd: (reason) => results.notes.push(reason),
+        idleTimeoutMs,
+        signal,
+      })
+
+    return { machine, classes, clock: getClock(machine), read }
+  })
+
+  return collectAgentResults(sources)
 }

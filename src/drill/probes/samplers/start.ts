@@ -4,10 +4,10 @@
 import { setMaxListeners } from 'node:events'
 import { monotonicMs } from '../../../base/clock.js'
 import { followHostedPods } from '../../../features/hosted/probes.js'
-import type { Fleet } from '../../../machine/fleet.js'
-import { balancers, type Cluster, controlPlanes, hasVirtualIp } from '../../../model/cluster.js'
+import { balancers, type Cluster, controlPlanes, hasAnyVirtualIp } from '../../../model/cluster.js'
 import { withLogins } from '../../../model/condition.js'
-import type { Connections } from '../../../observe/connections.js'
+import { toShortHostName } from '../../../model/host-names.js'
+import type { MeasuredCluster } from '../measured-cluster.js'
 import type { Roles } from '../roles.js'
 import type { Interval } from '../samples.js'
 import { createMachineClocks } from './clock.js'
@@ -16,10 +16,7 @@ import { sampleLeases } from './leases.js'
 import { sampleOwners } from './owners.js'
 import { observeRoles } from './roles.js'
 
-export interface SamplerOptions {
-  cluster: Cluster
-  fleet: Fleet
-  connections: Connections
+export interface SamplerOptions extends Pick<MeasuredCluster, 'cluster' | 'fleet' | 'connections'> {
   signal: AbortSignal
 }
 
@@ -53,11 +50,10 @@ export interface Samplers {
  * case and domain.
  */
 const resolveMachineName = (cluster: Cluster, host: string): string => {
-  const toShortName = (name: string): string | undefined => name.toLowerCase().split('.')[0]
   const machines = controlPlanes(cluster)
   const machine =
     machines.find(({ name }) => name === host) ??
-    machines.find(({ name }) => toShortName(name) === toShortName(host))
+    machines.find(({ name }) => toShortHostName(name) === toShortHostName(host))
 
   return machine?.name ?? host
 }
@@ -84,7 +80,7 @@ export const startSamplers = ({
 
   const getClock = createMachineClocks(cluster, fleet)
   const { apiServers, anyServer, etcd: members } = connections
-  const owners = hasVirtualIp(cluster)
+  const owners = hasAnyVirtualIp(cluster)
     ? sampleOwners(
         withPossibleHoldersOnly(cluster),
         fleet,
@@ -99,7 +95,7 @@ export const startSamplers = ({
       : undefined
 
   const leases = sampleLeases(
-    apiServers,
+    apiServers.size > 0 ? apiServers : new Map([['endpoint', connections.endpoint]]),
     signal,
     (name) => pods?.nodeOf(name) ?? resolveMachineName(cluster, name),
   )
@@ -110,7 +106,7 @@ export const startSamplers = ({
   const listUnknownRoles = (): string[] => {
     const roles: string[] = []
     if (owners && owners.holder() === undefined) roles.push('who holds the virtual IP')
-    if (etcd.leader() === undefined) roles.push('which etcd member leads')
+    if (members.length > 0 && etcd.leader() === undefined) roles.push('which etcd member leads')
     if (leases.holder('kube-controller-manager') === undefined) {
       roles.push('which controller-manager leads')
     }

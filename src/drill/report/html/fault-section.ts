@@ -4,6 +4,7 @@
 import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
 import { formatExplanations } from '../explanation.js'
 import { formatInteger, formatMs, formatOutageMs, median, plural } from '../format.js'
+import { getOutageLimitMs } from '../prediction.js'
 import { getPrimaryProbe } from '../verdict.js'
 import { describeHolderOverlap } from '../virtual-ip.js'
 import { getFaultAnchor } from './fault-table.js'
@@ -80,10 +81,11 @@ const renderRedundancy = ({ redundancy: { back, tookMs, limitMs } }: FaultReport
 }
 
 const renderKeyFigures = (fault: FaultReport): Markup => {
-  const { worstMs, formula } = fault.predicted
+  const { unknown, formula } = fault.predicted
+  const limit = formatPrediction(getOutageLimitMs(fault.predicted))
 
   return html`<dl class="quick">
-${renderFigure('Predicted at most', formatPrediction(worstMs), formula)}
+${renderFigure(unknown ? 'Limit' : 'Predicted at most', limit, formula)}
 ${renderMeasurement(fault)}
 ${renderVirtualIp(fault)}
 ${renderWriteSafety(fault)}

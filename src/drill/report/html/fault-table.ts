@@ -3,6 +3,7 @@
 
 import type { DrillReport, FaultReport } from '../drill-report.js'
 import { formatInteger, formatMs, formatOutageMs } from '../format.js'
+import { formatPredictedOutage, getOutageLimitMs } from '../prediction.js'
 import { getPrimaryProbe } from '../verdict.js'
 import {
   faultVerdictLabels,
@@ -29,7 +30,7 @@ export interface OutageScale {
 export const buildOutageScale = (faults: readonly FaultReport[]): OutageScale => {
   const durations = faults.flatMap((fault) => [
     getPrimaryProbe(fault)?.spanMs ?? 0,
-    fault.predicted.worstMs ?? 0,
+    getOutageLimitMs(fault.predicted) ?? 0,
     ...fault.repeats.map((repeat) => repeat.spanMs),
   ])
 
@@ -74,7 +75,7 @@ class="soft" text-anchor="${anchor}">${formatTick(ms)}</text>`
  */
 export const drawBulletChart = (fault: FaultReport, scale: OutageScale): Markup => {
   const probe = getPrimaryProbe(fault)
-  const { worstMs } = fault.predicted
+  const worstMs = getOutageLimitMs(fault.predicted)
   const span = probe?.spanMs ?? 0
 
   const isOverLimit =
@@ -85,8 +86,8 @@ export const drawBulletChart = (fault: FaultReport, scale: OutageScale): Markup 
 
   const colour = isOverLimit ? 'var(--bad-fill)' : 'var(--accent-fill)'
   const longestMs = probe?.longestMs ?? 0
-  const prediction =
-    worstMs === null ? 'no limit predicted' : `predicted at most ${formatMs(worstMs)}`
+  const bound = fault.predicted.unknown ? 'limit' : 'predicted at most'
+  const prediction = worstMs === null ? 'no limit predicted' : `${bound} ${formatMs(worstMs)}`
   const description = `${prediction}, measured ${formatMs(span)} from first to last failure, longest run ${formatMs(longestMs)}`
   const toX = (ms: number): number => durationToX(ms, scale)
 
@@ -136,14 +137,13 @@ export const getFaultAnchor = (index: number): string => `fault-${index + 1}`
 
 const renderRow = (fault: FaultReport, index: number, scale: OutageScale): Markup => {
   const probe = getPrimaryProbe(fault)
-  const { worstMs } = fault.predicted
   const { redundancy, safety } = fault
   const recovery = redundancy.tookMs === undefined ? 'yes' : formatMs(redundancy.tookMs)
 
   return html`<tr><th scope="row"><a href="#${getFaultAnchor(index)}">${fault.title}</a>\
 <span>${fault.victim.machines.join(', ') || fault.victim.role}</span></th>
 <td>${drawBulletChart(fault, scale)}</td>
-<td class="n">${worstMs === null ? 'no limit' : formatOutageMs(worstMs)}</td>
+<td class="n">${formatPredictedOutage(fault.predicted, { unbounded: 'no limit', format: formatOutageMs })}</td>
 <td class="n"><b>${probe ? formatOutageMs(probe.spanMs) : '-'}</b></td>
 <td class="n">${
     probe

@@ -3,6 +3,7 @@
 
 import type { DrillReport, FaultReport } from '../drill-report.js'
 import { formatInteger, formatMs, plural, toMidSentence } from '../format.js'
+import { getOutageLimitMs } from '../prediction.js'
 import type { Summary, Tone } from '../summary.js'
 import { getPrimaryProbe } from '../verdict.js'
 import { renderBadge } from './marks.js'
@@ -59,7 +60,7 @@ const renderTile = (figure: string, caption: string, detail: Markup | string): M
 
 const isWithinPrediction = (fault: FaultReport): boolean => {
   const probe = getPrimaryProbe(fault)
-  const { worstMs } = fault.predicted
+  const worstMs = getOutageLimitMs(fault.predicted)
   if (fault.control !== undefined || probe === undefined || worstMs === null) return false
 
   return probe.spanMs <= worstMs + probe.uncertaintyMs
@@ -70,12 +71,17 @@ const renderFailoverTile = (report: DrillReport, { worst, faults }: Summary): Ma
 
   const onTimeCount = report.faults.filter(isWithinPrediction).length
   const source = `${worst.probe.probe}, ${toMidSentence(worst.fault.title)}`
-  const detail = `${source}; ${onTimeCount} of ${faults.total} within their prediction`
+  const bound = report.cluster.apiOnly ? 'the limit' : 'their prediction'
+  const detail = `${source}; ${onTimeCount} of ${faults.total} within ${bound}`
   return renderTile(formatMs(worst.probe.spanMs), 'longest failover', detail)
 }
 
-const renderWritesTile = ({ unsafe, acknowledgedWrites }: Summary): Markup => {
-  const detail = `of ${formatInteger(acknowledgedWrites)}, checked at every API server and etcd member`
+const renderWritesTile = (
+  { cluster }: DrillReport,
+  { unsafe, acknowledgedWrites }: Summary,
+): Markup => {
+  const sources = cluster.apiOnly ? 'through the endpoint' : 'at every API server and etcd member'
+  const detail = `of ${formatInteger(acknowledgedWrites)}, checked ${sources}`
   if (unsafe > 0) {
     return renderTile(plural(unsafe, 'fault'), 'with lost or corrupted writes', detail)
   }
@@ -110,7 +116,7 @@ ${
 <div class="tiles">
 ${renderTile(`${faults.passed} of ${faults.total}`, 'faults passed', controlNotes[summary.controls])}
 ${renderFailoverTile(report, summary)}
-${renderWritesTile(summary)}
+${renderWritesTile(report, summary)}
 ${renderTile(`${domains.proven} of ${domains.total}`, 'failure domains proven', describeDomains(domains))}
 </div>
 ${

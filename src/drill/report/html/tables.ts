@@ -4,6 +4,7 @@ import type { Comparison, ComparisonRow } from '../comparison.js'
 import type { DrillReport, FaultReport } from '../drill-report.js'
 import { formatMemorySize, formatMs, formatOutageMs, formatUtcMinute } from '../format.js'
 import { describeDrillLoad } from '../load.js'
+import { listLayoutFacts } from '../timing-source.js'
 import { getFaultAnchor } from './fault-table.js'
 import { getDomainMark, getSafetyMark, type Mark, renderBadge, renderMarkIcon } from './marks.js'
 import { html, type Markup } from './markup.js'
@@ -110,6 +111,9 @@ const renderDefinitionList = (entries: readonly (readonly [string, string | numb
 <dd>${value}</dd>`,
   )}</dl>`
 
+const predictionNote = html`<li>Predictions are calculated from the timing profile. \
+They are an upper bound, not an average.</li>`
+
 /** The computer, the method, and the timings behind the predictions. */
 export const renderMethodSection = (report: DrillReport): Markup => {
   const { computer, cluster, timing } = report
@@ -120,7 +124,7 @@ export const renderMethodSection = (report: DrillReport): Markup => {
       'machines',
       computer.lab
         ? `${cluster.machines.length}, in a lab on one computer: they share its CPUs and disk`
-        : `${cluster.machines.length} hosts over SSH`,
+        : `${cluster.machines.length} ${cluster.apiOnly ? 'nodes through the API' : 'hosts over SSH'}`,
     ],
     [
       'computer',
@@ -129,7 +133,7 @@ export const renderMethodSection = (report: DrillReport): Markup => {
     ['system', `${computer.os}, Linux ${computer.kernel}, Node ${computer.node}`],
     [
       'cluster',
-      `Kubernetes ${cluster.kubernetesVersion}, ${cluster.topology}, ${cluster.balancer}`,
+      [`Kubernetes ${cluster.kubernetesVersion}`, ...listLayoutFacts(cluster)].join(', '),
     ],
     ['started', `${formatUtcMinute(report.startedAt)}, took ${formatMs(report.tookMs)}`],
     ...(report.load ? [['load', describeDrillLoad(report.load)] as const] : []),
@@ -158,7 +162,7 @@ export const renderMethodSection = (report: DrillReport): Markup => {
   ])
 
   return html`<div class="card pad two"><div><h4>Where</h4>${environment}</div>\
-<div><h4>Timing profile ${timing.name}</h4>${timingProfile}</div></div>
+${!cluster.apiOnly && html`<div><h4>Timing profile ${timing.name}</h4>${timingProfile}</div>`}</div>
 <ul class="plain small" style="margin-top:14px">
 <li>Requests are sent on a schedule and do not wait for earlier responses. \
 Their times are the scheduled ones. \
@@ -168,6 +172,5 @@ failures without a success between them. Both are accurate to one interval.</li>
 <li>A write is acknowledged if its response reported success. \
 A write without a response may have been applied once or not at all; both are correct.</li>
 <li>Faults that were not injected or could not be evaluated do not count as passed.</li>
-<li>Predictions are calculated from the timing profile. \
-They are an upper bound, not an average.</li></ul>`
+${!cluster.apiOnly && predictionNote}</ul>`
 }
