@@ -168,9 +168,9 @@ const findRemainingObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
   component: Component,
+  record: ReadonlyMap<string, unknown>,
 ): Promise<KubernetesObject[]> => {
   const { objects, namespace, generated } = component
-  const record = await readRecord(client, buildClusterObjectSet(ctx).record)
   if (record.size === 0 && namespace && !(await client.find(`/api/v1/namespaces/${namespace}`))) {
     return []
   }
@@ -217,9 +217,13 @@ interface Removal extends Departure {
  * for add-ons, except that a namespace stays if it contains something else.
  */
 const planRemovals = async (ctx: StepContext, client: KubernetesClient): Promise<Removal[]> => {
+  const disabledComponents = listDisabledComponents(ctx.cluster)
+  if (disabledComponents.length === 0) return []
+
+  const record = await readRecord(client, buildClusterObjectSet(ctx).record)
   const removals: Removal[] = []
-  for (const component of listDisabledComponents(ctx.cluster)) {
-    const previous = await findRemainingObjects(ctx, client, component)
+  for (const component of disabledComponents) {
+    const previous = await findRemainingObjects(ctx, client, component, record)
     if (previous.length === 0) continue
 
     const departure = await planDeparture(ctx, client, { owner, previous, remaining: [] })
