@@ -19,6 +19,9 @@ export interface Node extends KubernetesObject {
 /** Kubernetes treats a cordon as this taint, so a pod can tolerate it. */
 export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
+/** The key of the taint that declares a node to be off. */
+export const outOfServiceKey = 'node.kubernetes.io/out-of-service'
+
 /** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
 export const isNodeUnreachable = ({ status }: Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'

@@ -3,7 +3,7 @@
 
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
-import type { Node, Taint } from '../client/kubernetes-node.js'
+import { type Node, outOfServiceKey, type Taint } from '../client/kubernetes-node.js'
 import {
   isStandalone,
   listVolumeClaims,
@@ -23,7 +23,7 @@ import { listAttachedVolumes, listPinnedVolumes } from './volumes.js'
  * volumes without the kubelet. The value distinguishes quorate's taint from one that a person set.
  */
 export const fenceTaint: Taint = {
-  key: 'node.kubernetes.io/out-of-service',
+  key: outOfServiceKey,
   value: 'quorate',
   effect: 'NoExecute',
 }

@@ -1,6 +1,6 @@
 // The change that prevents an outage, or ends it.
 
-import type { Taint } from '../client/kubernetes-node.js'
+import { outOfServiceKey, type Taint } from '../client/kubernetes-node.js'
 import { type Pod, tolerates } from '../client/kubernetes-pod.js'
 import { formatShellCommand } from '../machine/process.js'
 import type { Recovery, RecoveryReason } from './report.js'
@@ -21,7 +21,7 @@ export interface HintSubject {
 }
 
 const outOfServiceTaint: Taint = {
-  key: 'node.kubernetes.io/out-of-service',
+  key: outOfServiceKey,
   value: 'nodeshutdown',
   effect: 'NoExecute',
 }

@@ -1,5 +1,6 @@
 // Reduces Kubernetes Nodes, Pods and Leases to the facts that health checks read.
 
+import { outOfServiceKey } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { LeaseFacts, NodeFacts, PodFacts } from '../model/observed.js'
 
@@ -47,7 +48,7 @@ export const toNodeFacts = (object: KubernetesObject): NodeFacts => {
   const permanentTaints = (spec.taints ?? []).filter(
     ({ key, effect }) => effect !== 'PreferNoSchedule' && !transientTaint.test(key),
   )
-  const isFenced = spec.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service')
+  const isFenced = spec.taints?.some(({ key }) => key === outOfServiceKey)
   const pressure = (status.conditions ?? [])
     .filter((condition) => condition.status === 'True')
     .map(({ type = '' }) => type)
