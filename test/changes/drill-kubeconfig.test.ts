@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { beforeAll, expect, it } from 'vitest'
+import { beforeAll, beforeEach, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { getPrimaryProbe } from '../../src/drill/report/verdict.js'
 import { openLab } from '../../src/lab/lab.js'
@@ -96,6 +96,9 @@ beforeAll(async () => {
   writeKubeconfig('token', { token: await kubectl('-n quorate-drill create token drill') })
   writeKubeconfig('nobody', { token: await kubectl('create token default') })
 })
+
+// An interrupted drill does not wait for the recovery.
+beforeEach(() => kubectl('wait --for condition=Ready nodes --all --timeout 120s').then(() => {}))
 
 it('names the missing permissions', async () => {
   const { exit, err } = await run([

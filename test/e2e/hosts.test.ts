@@ -336,7 +336,7 @@ describe('hosts over SSH', () => {
       'probe-path-cut',
     ])
     expect(readFileSync(join(cwd, 'drill', 'run.json'), 'utf8')).toContain(
-      'only machines created by quorate can be acted on from outside',
+      'it needs --power-off and --power-on',
     )
 
     const [faultReport] = faults.filter((fault) => fault.id === 'etcd-follower-kill')
