@@ -93,6 +93,10 @@ beforeAll(async () => {
   await kubectl('create deployment broken --image localhost:1/missing')
   await kubectl('rollout status deployment/web deployment/single --timeout=180s')
 
+  // A kubelet can take over a minute to create the mirror pod that shows an etcd member.
+  await kubectl('-n kube-system wait --for create pod/etcd-cp-1 --timeout=180s')
+  await kubectl('-n kube-system wait --for condition=Ready pods --all --timeout=60s')
+
   writeKubeconfig('token', { token: await kubectl('-n quorate-drill create token drill') })
   writeKubeconfig('nobody', { token: await kubectl('create token default') })
 })
@@ -144,84 +148,6 @@ it('stops before any fault if the probe image has no perl', async () => {
 
   expect(err).toContain(problemCodes['probe-pods-failed'])
   expect(power.calls).toEqual([])
-})
-
-it('measures the same outages as the native drill, with a login that is replaced meanwhile', async () => {
-  const tokenFile = join(owner.cwd, 'token')
-  await kubectl('-n quorate-drill create secret generic session')
-  writeFileSync(
-    tokenFile,
-    await kubectl(
-      '-n quorate-drill create token drill --bound-object-kind Secret --bound-object-name session',
-    ),
-  )
-  writeFileSync(`${tokenFile}.next`, await kubectl('-n quorate-drill create token drill'))
-
-  const plugin = `printf '{"status":{"token":"%s","expirationTimestamp":"%s"}}' "$(cat ${tokenFile})" "$(date -u -d '10 seconds' +%FT%TZ)"`
-  writeKubeconfig('exec', { exec: { command: 'sh', args: ['-c', plugin] } })
-
-  let revocation: Promise<string> | undefined
-  const onEvent = (event) => {
-    if (event.type === 'drill.fault.started' && event.n === 1)
-      renameSync(`${tokenFile}.next`, tokenFile)
-    if (event.type === 'drill.fault.done') {
-      revocation ??= kubectl('-n quorate-drill delete secret session')
-      console.log(JSON.stringify(event))
-    }
-  }
-
-  const [nativeRun, ownRun] = ['native', 'own'].map((directory) => join(owner.cwd, directory))
-  const faults = ['--only', 'control-plane-power,worker-power', '--repeat', '3', ...probe]
-  const flags = [
-    '--kubeconfig',
-    'exec.yaml',
-    ...power.flags,
-    '--max-api-outage',
-    '5',
-    '--yes',
-    'shop',
-  ]
-
-  const { exit, err } = await run(['drill', ...flags, ...faults, '--out', ownRun, '-o', 'events'], {
-    onEvent,
-  })
-  expect(exit, err).toBe(0)
-  expect(await revocation).toContain('deleted')
-  await expect.poll(listDrillObjects).toBe(ownObjects)
-
-  await admin.ok(['drill', file, ...faults, '--out', nativeRun])
-
-  const compare = async (id: string, select) => {
-    const [own, native] = await Promise.all(
-      [ownRun, nativeRun].map((directory) => readRepetitions(directory, id)),
-    )
-    expectSameOutage(id, own.map(select), native.map(select))
-  }
-
-  await compare('control-plane-power', getPrimaryProbe)
-  await compare('worker-power', ({ applications }) => applications[0].measured[0])
-})
-
-it('reports what it could not reach, and gives no full score', async () => {
-  const read = (fileName: string) => readFileSync(join(owner.cwd, 'own', fileName), 'utf8')
-  const { score, faults } = JSON.parse(read('report.json'))
-  const fault = faults.find(({ id }) => id === 'worker-power')
-
-  expect(score.because).toContain('at most 79: parts of the drill are not applicable')
-  expect(fault).toMatchObject({
-    predicted: { worstMs: null, unknown: true, seriousMs: 5000 },
-    undoProof: { says: 'it is running, with a new boot ID' },
-    safety: { verdict: 'valid' },
-    applications: [{ limitMs: 60_000 }],
-  })
-  expect(fault.measured.find((result) => result.probe === 'DNS').total).toBeGreaterThan(10)
-  expect(read('junit.xml')).toContain('worker-power')
-
-  const { out } = await owner.ok(['judge', 'own', '--compare', 'native'])
-  console.log(out)
-  for (const text of [out, read('report.md'), read('report.html')]) {
-    expect(text).toMatch(/Not applicable.*verified only through the endpoint/s)
-  }
 })
 
 it('turns the machine on again after Ctrl-C', async () => {
@@ -304,4 +230,84 @@ it('asks in a terminal to pull the plugs of a zone, and for the machines back', 
 
   expect((await exited)[0], screen.slice(-4000)).toBe(0)
   expect(screen).toContain('machines cp-2 and w-2; zones b')
+})
+
+it('measures the same outages as the native drill, with a login that is replaced meanwhile', async () => {
+  const tokenFile = join(owner.cwd, 'token')
+  await kubectl('-n quorate-drill create secret generic session')
+  writeFileSync(
+    tokenFile,
+    await kubectl(
+      '-n quorate-drill create token drill --bound-object-kind Secret --bound-object-name session',
+    ),
+  )
+  writeFileSync(`${tokenFile}.next`, await kubectl('-n quorate-drill create token drill'))
+
+  const plugin = `printf '{"status":{"token":"%s","expirationTimestamp":"%s"}}' "$(cat ${tokenFile})" "$(date -u -d '10 seconds' +%FT%TZ)"`
+  writeKubeconfig('exec', { exec: { command: 'sh', args: ['-c', plugin] } })
+
+  let revocation: Promise<string> | undefined
+  const onEvent = (event) => {
+    if (event.type === 'drill.fault.started' && event.n === 1)
+      renameSync(`${tokenFile}.next`, tokenFile)
+    if (event.type === 'drill.fault.done') {
+      revocation ??= kubectl('-n quorate-drill delete secret session')
+      console.log(JSON.stringify(event))
+    }
+  }
+
+  const [nativeRun, ownRun] = ['native', 'own'].map((directory) => join(owner.cwd, directory))
+  const faults = ['--only', 'control-plane-power,worker-power', '--repeat', '3', ...probe]
+  const flags = [
+    '--kubeconfig',
+    'exec.yaml',
+    ...power.flags,
+    '--max-api-outage',
+    '5',
+    '--yes',
+    'shop',
+  ]
+
+  const { exit, err } = await run(['drill', ...flags, ...faults, '--out', ownRun, '-o', 'events'], {
+    onEvent,
+  })
+  expect(exit, err).toBe(0)
+  expect(await revocation).toContain('deleted')
+  await expect.poll(listDrillObjects).toBe(ownObjects)
+
+  await admin.ok(['drill', file, ...faults, '--out', nativeRun])
+
+  const compare = async (id: string, select) => {
+    const [own, native] = await Promise.all(
+      [ownRun, nativeRun].map((directory) => readRepetitions(directory, id)),
+    )
+    expectSameOutage(id, own.map(select), native.map(select))
+  }
+
+  await compare('control-plane-power', getPrimaryProbe)
+  await compare('worker-power', ({ applications }) => applications[0].measured[0])
+})
+
+it('reports what it could not reach, and gives no full score', async () => {
+  const read = (fileName: string) => readFileSync(join(owner.cwd, 'own', fileName), 'utf8')
+  const { score, faults } = JSON.parse(read('report.json'))
+  const fault = faults.find(({ id }) => id === 'worker-power')
+
+  expect(score.because).toContain('at most 79: parts of the drill are not applicable')
+  expect(fault).toMatchObject({
+    predicted: { worstMs: null, unknown: true, seriousMs: 5000 },
+    undoProof: { says: 'it is running, with a new boot ID' },
+    safety: { verdict: 'valid' },
+    applications: [{ limitMs: 60_000 }],
+  })
+  expect(fault.measured.find((result) => result.probe === 'DNS').total).toBeGreaterThan(10)
+  expect(fault.applications[0].measured[0].spanMs).toBeGreaterThan(2000)
+  expect(read('junit.xml')).toContain('worker-power')
+
+  const { out } = await owner.ok(['judge', 'own', '--compare', 'native'])
+  console.log(out)
+  for (const text of [out, read('report.md'), read('report.html')]) {
+    expect(text).toMatch(/Not applicable.*verified only through the endpoint/s)
+    expect(text).not.toContain(password)
+  }
 })

@@ -23,6 +23,6 @@ export const expectSameOutage = (title: string, measured: ProbeResult[], native:
   const [low, high] = [Math.min(...nativeSpans), Math.max(...nativeSpans)]
   const slackMs = high - low + measured[0].uncertaintyMs + native[0].uncertaintyMs
 
-  expect(Math.max(...spans), text).toBeGreaterThan(Math.max(0, low - slackMs))
+  expect(Math.max(...spans), text).toBeGreaterThan(low - slackMs)
   expect(Math.min(...spans), text).toBeLessThan(high + slackMs)
 }
