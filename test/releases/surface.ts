@@ -119,6 +119,7 @@ const listTypeSurface = (root: string): string[] => {
       (candidate) =>
         candidate.endsWith('.ts') && readFileSync(candidate, 'utf8').includes('printStructured('),
     )) {
+      const command = basename(file, '.ts').replace(/^run-/, '')
       const visit = (node): void => {
         if (
           isCallExpression(node) &&
@@ -127,7 +128,7 @@ const listTypeSurface = (root: string): string[] => {
         ) {
           lines.push(
             ...listFields(checker.getTypeAtLocation(node.arguments[0])).map(
-              (path) => `json ${basename(file, '.ts')} ${path}`,
+              (path) => `json ${command} ${path}`,
             ),
           )
         }

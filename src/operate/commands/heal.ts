@@ -77,18 +77,17 @@ export const runHeal = async (
   await requireLocallyUnlocked(clusters)
 
   const records = powerRecordsDir ? await listPowerRecords(powerRecordsDir) : []
-  const steps = [
-    ...records.map(({ machine }) => ({
-      id: `heal/power/${machine}`,
-      title: `${machine} is turned on again`,
-      machine,
-    })),
-    {
-      id: 'heal/faults',
-      title: 'faults and namespaces that a drill has left are removed, if there are any',
-    },
-  ]
-  throw new DryRun(planListedSteps(clusters[0].cluster.name, 'quorate heal', steps))
+  const powerSteps = records.map(({ machine }) => ({
+    id: `heal/power/${machine}`,
+    title: `${machine} is turned on again`,
+    machine,
+  }))
+  const step = {
+    id: 'heal/faults',
+    title: 'faults and namespaces that a drill has left are removed, if there are any',
+  }
+
+  throw new DryRun(planListedSteps(clusters[0].cluster.name, 'quorate heal', [...powerSteps, step]))
 }
 
 /**
