@@ -530,10 +530,16 @@ describe('no source file bypasses the change path', () => {
       .sort()
 
   it('to take the locks', () => {
-    // drill.ts has heal. Images can be loaded for a cluster that does not exist yet.
-    const commandFiles = ['adopt', 'down', 'drill', 'load-images', 'observe'].map(
-      (name) => `operate/commands/${name}.ts`,
-    )
+    // Images can be loaded for a cluster that does not exist yet, and that of a kubeconfig has no
+    // state directory.
+    const commandFiles = [
+      'adopt',
+      'down',
+      'drill-kubeconfig',
+      'heal',
+      'load-images',
+      'observe',
+    ].map((name) => `operate/commands/${name}.ts`)
     // src/lab has a locks.ts of its own.
     const importers = findFilesMatching(/\/locks\.js'/).filter((path) => !path.startsWith('lab/'))
 
@@ -542,6 +548,7 @@ describe('no source file bypasses the change path', () => {
     ).toEqual([])
     expect(importers).toEqual([
       'features/takeover/operate/take-over.ts',
+      'operate/access/kubeconfig-target.ts',
       'operate/change/path.ts',
       ...commandFiles,
     ])

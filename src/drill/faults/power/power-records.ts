@@ -38,8 +38,10 @@ const readPowerRecord = async (path: string): Promise<PowerRecord> => {
 
 export const listPowerRecords = async (directory: string): Promise<PowerRecord[]> => {
   const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw error
+    if (error.code !== 'ENOENT') throw error
+
+    discardError(error)
+    return []
   })
 
   const paths = names.filter((name) => name.endsWith('.json')).map((name) => join(directory, name))
