@@ -18,9 +18,8 @@ export const chooseVictims = async (
   random: () => number,
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
-  const candidates = cluster.machines.filter(
-    ({ name }) => allowedVictims?.flat().includes(name) ?? true,
-  )
+  const allowedNames = allowedVictims?.flat()
+  const candidates = cluster.machines.filter(({ name }) => allowedNames?.includes(name) ?? true)
   const allowedCluster = { ...cluster, machines: candidates }
 
   const poll = async (): Promise<MachineSpec[] | undefined> => {

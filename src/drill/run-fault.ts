@@ -122,7 +122,7 @@ export class FaultRun {
    * clients write. Throws only if the drill cannot continue: the records cannot be written, or the
    * load clients exited.
    */
-  async run(id: string, keySet: string): Promise<FaultRecord> {
+  async run(id: string, keySet: string): Promise<void> {
     const { spec, record, options } = this
     await this.recorder.timeline(record)
 
@@ -166,15 +166,13 @@ export class FaultRun {
     }
 
     await this.#saveRecord()
-    return record
   }
 
   /** Records why the fault is not drilled. */
-  async skip(reason: string): Promise<FaultRecord> {
+  async skip(reason: string): Promise<void> {
     this.#markStopped(reason)
     this.record.state = 'done'
     await this.recorder.timeline(this.record)
-    return this.record
   }
 
   #markStopped(reason: string): void {
