@@ -9,6 +9,7 @@ import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
+import { getLeasesPath } from '../client/kubernetes-lease.js'
 import { estimateDataBytes } from '../etcd/data-size.js'
 import { hasNoSpaceAlarm } from '../etcd/no-space.js'
 import { describeUnreadyAddons } from '../features/addons/observe.js'
@@ -261,7 +262,7 @@ const collectBalancers = async (ctx: PartContext): Promise<PartObservation> => {
 }
 
 const collectLeases = (ctx: PartContext): Promise<PartObservation> =>
-  queryList(ctx, '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', (items) => {
+  queryList(ctx, getLeasesPath('kube-system'), (items) => {
     const nowMs = Date.now()
     return { leases: items.map((item) => toLeaseFacts(item, nowMs)) }
   })

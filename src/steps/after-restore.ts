@@ -2,6 +2,7 @@
 // not.
 
 import type { KubernetesClient } from '../client/kubernetes.js'
+import { getLeasesPath } from '../client/kubernetes-lease.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { nodePath } from '../drain/cordon.js'
 import { controlPlanes, nodes } from '../model/cluster.js'
@@ -9,7 +10,7 @@ import { requireApi } from './api-access.js'
 import type { StepContext } from './context.js'
 
 const leaderLeasePaths = ['kube-controller-manager', 'kube-scheduler'].map(
-  (name) => `/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/${name}`,
+  (name) => `${getLeasesPath('kube-system')}/${name}`,
 )
 
 interface Lease {

@@ -3,6 +3,7 @@
 
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
+import { nodeLeasesPath } from '../client/kubernetes-lease.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { queryApiServer } from '../drain/access.js'
 import { balancers, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
@@ -19,7 +20,7 @@ interface Lease extends KubernetesObject {
  * a quarter (kubelet: nodeLeaseRenewIntervalFraction).
  */
 export const isRenewingLease = async (ctx: StepContext, node: string): Promise<boolean> => {
-  const path = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
+  const path = `${nodeLeasesPath}/${node}`
   const readLease = async (): Promise<Lease['spec']> =>
     (await queryApiServer(ctx, (client) => client.find<Lease>(path)))?.spec
 

@@ -4,6 +4,7 @@
 import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
+import { nodeLeasesPath } from '../../../client/kubernetes-lease.js'
 import {
   isLongRunning,
   isPodTerminating,
@@ -92,7 +93,7 @@ const waitForFreshStatus = async (
   readyBefore: ReadyPods,
 ): Promise<boolean> => {
   const { signal, clock = realClock } = access
-  const leasePath = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
+  const leasePath = `${nodeLeasesPath}/${node}`
 
   const readRenewTime = async (): Promise<string | undefined> => {
     const lease = await queryApiServer(access, (client) =>
