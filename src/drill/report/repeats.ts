@@ -10,6 +10,14 @@ const severity: Record<ApplicationResult['verdict'], number> = {
   fail: 2,
 }
 
+const getLongestSpanMs = ({ measured }: ApplicationResult): number =>
+  Math.max(0, ...measured.map(({ spanMs }) => spanMs))
+
+const isWorse = (a: ApplicationResult, b: ApplicationResult): boolean =>
+  a.verdict === b.verdict
+    ? getLongestSpanMs(a) > getLongestSpanMs(b)
+    : severity[a.verdict] > severity[b.verdict]
+
 /**
  * Finds an application's worst result in all runs. Each run chooses its own victim, so an
  * application may have failed in a run other than the one that the report shows.
@@ -19,7 +27,7 @@ const findWorstResult = (
   runs: readonly FaultReport[],
 ): ApplicationResult =>
   listApplicationResults(representative.url, runs).reduce(
-    (worst, { result }) => (severity[result.verdict] > severity[worst.verdict] ? result : worst),
+    (worst, { result }) => (isWorse(result, worst) ? result : worst),
     representative,
   )
 

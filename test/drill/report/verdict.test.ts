@@ -192,6 +192,15 @@ describe('repeats', () => {
     )
   })
 
+  it('contain the longest outage of an application', () => {
+    const runs = [9000, 5000, 6000].map((spanMs) => ({
+      ...run(300),
+      applications: [{ url: 'http://web/', verdict: 'pass', measured: [{ spanMs }] }],
+    }))
+
+    expect(mergeRepeats(runs).applications).toMatchObject([{ measured: [{ spanMs: 9000 }] }])
+  })
+
   it('fail if one run fails, and contain that one', () => {
     const merged = mergeRepeats([run(400), run(5000), run(350)])
 
