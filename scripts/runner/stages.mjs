@@ -43,6 +43,7 @@ const tools = [
     'prometheus-alertmanager',
     'patch',
     'python3-jsonschema',
+    'ansible-core',
     'libarchive-tools',
     'dnf',
     'createrepo-c',

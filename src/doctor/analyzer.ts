@@ -7,7 +7,7 @@ import type { Mistake, Position } from './finding.js'
 
 /**
  * The source of an embedded configuration or a rendered template. Line numbers are the same as in
- * that source.
+ * that source, unless it has `sourceLines`.
  */
 export interface Origin {
   path: string
@@ -20,6 +20,18 @@ export interface Origin {
   conditional?: ReadonlySet<number>
   /** The first line at which the template inserts or omits text that could not be rendered. */
   hiddenFrom?: number | undefined
+  /** The template of which the file is only a sample. */
+  template?: string
+  /** For a file that was rendered or put together: the source's line for each line. */
+  sourceLines?: readonly number[]
+  /** The lines of the source that are in a loop. */
+  repeated?: ReadonlySet<number>
+  /** True if it is, or can be, within the quotes of a shell. */
+  mayBeQuoted?: true | undefined
+  /** True if Ansible's variables were applied to it. */
+  isFromAnsible?: true
+  /** True if a later task changes the file on its host. */
+  isEditedLater?: true
 }
 
 export interface SourceFile {
@@ -81,9 +93,27 @@ export interface ParsedFile<Config> {
   config: Config
 }
 
+export interface InventoryMachine {
+  name: string
+  addresses: string[]
+  groups: string[]
+  at: Position
+}
+
+/** The hosts of an Ansible inventory. */
+export interface InventorySummary {
+  path: string
+  /** True if its path calls it an example, so that the real cluster may be larger. */
+  isSample: boolean
+  machines: InventoryMachine[]
+}
+
 /** The input of all rules: the discovered hosts and cluster, and their parsed configurations. */
 export interface Site {
   discovery: Discovery
+  inventory: InventorySummary | undefined
+  /** Whole files, before configurations are extracted from them. Live hosts have none. */
+  outerFiles: readonly SourceFile[]
   /** The configurations of a component on all hosts. Each file is parsed once. */
   read<Config>(reader: Reader<Config>): readonly ParsedFile<Config>[]
 }
@@ -101,6 +131,8 @@ export interface Rule {
    * right.
    */
   explanation: string
+  /** True if it finds a machine without a substitute. Such findings come before others. */
+  isAboutRedundancy?: true
   check(site: Site): Iterable<Mistake>
 }
 
@@ -122,3 +154,11 @@ export const locateLine = (
   host: file.host,
   at: { file: file.path, line },
 })
+
+/** The line that the user sees in the file's origin. */
+export const toSourceLine = ({ origin }: SourceFile, line: number): number =>
+  origin?.sourceLines?.[line - 1] ?? line
+
+/** Whether a playbook puts this file on a host of the inventory. */
+export const isDeployed = ({ host, origin }: SourceFile): boolean =>
+  host !== undefined && origin?.isFromAnsible === true

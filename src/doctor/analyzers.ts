@@ -1,6 +1,10 @@
 import { findNearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
 import type { Analyzer, Rule } from './analyzer.js'
+import { addressRules } from './endpoint/address-rules.js'
+import { kubeVipRules } from './endpoint/kube-vip-rules.js'
+import { redundancyRules } from './endpoint/redundancy-rules.js'
+import { proxyTrackingRules } from './endpoint/tracking-rules.js'
 import { etcdAnalyzer } from './etcd/rules.js'
 import { haproxyAnalyzer } from './haproxy/analyzer.js'
 import { keepalivedAnalyzer } from './keepalived/analyzer.js'
@@ -27,11 +31,15 @@ export const analyzers: readonly Analyzer[] = [
 ]
 
 /**
- * All rules: those in the directory of each component, and those of live/, which need a running
- * cluster instead of a file.
+ * All rules: those in the directory of each component, those of endpoint/, which compare several
+ * components, and those of live/, which need a running cluster instead of a file.
  */
 export const rules: readonly Rule[] = [
   ...analyzers.flatMap((analyzer) => analyzer.rules),
+  ...addressRules,
+  ...redundancyRules,
+  ...kubeVipRules,
+  ...proxyTrackingRules,
   ...liveRules,
 ]
 

@@ -37,6 +37,17 @@ export const createEdits = ({ at: findingPosition }: Located) => {
   }
 }
 
+/** Splits a correction into parts, each with a comment and the lines that follow it. */
+export const splitAtComments = (correction: readonly string[]): string[][] => {
+  const parts: string[][] = []
+  for (const line of correction) {
+    if (line.startsWith('#') || parts.length === 0) parts.push([])
+    parts.at(-1)?.push(line)
+  }
+
+  return parts
+}
+
 /** Merges all additions after the same line under a single heading. */
 export const joinAdditions = (correction: readonly string[]): string[] => {
   const steps: string[][] = []

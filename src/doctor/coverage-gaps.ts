@@ -1,10 +1,12 @@
 // Lists the input that doctor could not check, so that a report without findings is not mistaken
 // for a complete one.
 
-import type { SourceFile } from './analyzer.js'
+import { type SourceFile, toSourceLine } from './analyzer.js'
 import { analyzers, rules } from './analyzers.js'
 import { matchesRule, parseIgnoreComments } from './silence.js'
-import { formatSourceName, type OpenSite, type Unexamined } from './site.js'
+import { formatSourceLine, formatSourceName, type OpenSite, type Unexamined } from './site.js'
+import { describeUndecided } from './unknown-values.js'
+import { findUnsupportedFormat, listUnsupportedFiles } from './unsupported-files.js'
 
 const unsupportedProxies: Readonly<Record<string, (file: SourceFile) => boolean>> = {
   Envoy: ({ text }) => /^[ \t{]*"?static_resources"? *:/m.test(text),
@@ -20,7 +22,10 @@ const unsupportedProxies: Readonly<Record<string, (file: SourceFile) => boolean>
 export const findCoverageGaps = (site: OpenSite): Map<SourceFile, Unexamined> => {
   const templateGaps = [...site.examined.keys()].flatMap((file) =>
     file.origin?.hiddenFrom
-      ? { file, reason: `a template hides a part of it, from line ${file.origin.hiddenFrom} on` }
+      ? {
+          file,
+          reason: `a template hides a part of it, from line ${toSourceLine(file, file.origin.hiddenFrom)} on`,
+        }
       : [],
   )
 
@@ -29,10 +34,13 @@ export const findCoverageGaps = (site: OpenSite): Map<SourceFile, Unexamined> =>
     ...analyzers.flatMap((analyzer) => [...(analyzer.gaps?.(site) ?? [])]),
   ]
   const formatLocation = (file: SourceFile): string =>
-    `${formatSourceName(file)}${file.origin && file.origin.line > 1 ? `:${file.origin.line}` : ''}`
+    `${formatSourceLine(file, undefined)}${file.origin && file.origin.line > 1 ? `:${file.origin.line}` : ''}`
 
   return new Map(
-    gaps.map(({ file, reason }) => [file, { what: formatLocation(file), reason, isPartial: true }]),
+    gaps.map(({ file, reason }) => [
+      file,
+      { what: formatLocation(file), reason: reason + describeUndecided(file), isPartial: true },
+    ]),
   )
 }
 
@@ -42,11 +50,13 @@ export const findCoverageGaps = (site: OpenSite): Map<SourceFile, Unexamined> =>
  */
 export const findUnrecognisedInput = (
   site: OpenSite,
+  followedFiles: readonly SourceFile[],
 ): { unexamined: Unexamined[]; unrelated: number } => {
   const liveHosts = new Set<string | undefined>(
     site.discovery.hosts.filter((host) => host.live).map((host) => host.name),
   )
   const outerPaths = new Set(site.files.map(({ origin }) => origin?.path))
+  const usedPaths = new Set([...site.ansiblePaths, ...followedFiles.map(({ path }) => path)])
   let unrelated = site.discovery.unrelated ?? 0
 
   const unexamined = site.files.flatMap((file) => {
@@ -62,6 +72,8 @@ export const findUnrecognisedInput = (
 
     if (liveHosts.has(file.host) || (file.origin && file.origin.path !== file.path)) return []
 
+    if (usedPaths.has(file.path) || findUnsupportedFormat(file)) return []
+
     const proxyName = Object.keys(unsupportedProxies).find((name) =>
       unsupportedProxies[name]?.(file),
     )
@@ -73,5 +85,5 @@ export const findUnrecognisedInput = (
       : [{ what: fileName, reason: 'doctor has no rules for this kind of file' }]
   })
 
-  return { unexamined, unrelated }
+  return { unexamined: [...unexamined, ...listUnsupportedFiles(site.outerFiles)], unrelated }
 }

@@ -3,19 +3,24 @@
 
 import { describeError } from '../base/describe-error.js'
 import { groupBy } from '../base/group-by.js'
+import { memoizeWeakly } from '../base/memoize.js'
 import type { Discovery } from '../model/discovery.js'
 import type { SourceFile } from './analyzer.js'
 import { analyzers, rules } from './analyzers.js'
 import { findCoverageGaps, findUnrecognisedInput } from './coverage-gaps.js'
-import { unpackEmbeddedFiles, withOuterPaths } from './embedded/unpack.js'
+import { restateForTemplate, warnAboutQuotes } from './embedded/restate.js'
+import { withOuterPaths } from './embedded/unpack.js'
+import { listFollowedFiles, listOpenQuestions } from './endpoint/coverage.js'
 import { createDoubtFinder } from './evidence.js'
 import { type Finding, getLongestOutageMs, getSeverity, type Mistake } from './finding.js'
 import { getSourceLines } from './formats/setting.js'
 import type { ImpactAssessment } from './impact.js'
+import { openSites } from './open-sites.js'
 import { escapeUnprintable } from './printable.js'
 import { createRedaction, type Redaction } from './secrets.js'
 import { matchesIgnorePattern, parseIgnoreComments } from './silence.js'
-import { openSite, type Unexamined } from './site.js'
+import type { OpenSite, Unexamined } from './site.js'
+import { listSkippedRules } from './unknown-values.js'
 
 export interface ExaminedFile {
   host?: string | undefined
@@ -43,6 +48,8 @@ export interface EvaluatedMistake {
   mistake: Mistake
   finding: Finding
   isSilenced: boolean
+  /** Finds a file of the mistake's host. */
+  findFile(path: string): SourceFile | undefined
 }
 
 /** A diagnosis, plus the data needed to build a patch. */
@@ -50,7 +57,6 @@ export interface Analysis {
   diagnosis: Diagnosis
   /** The most serious first. */
   mistakes: EvaluatedMistake[]
-  fileAt(host: string | undefined, path: string): SourceFile | undefined
   hide: Redaction
 }
 
@@ -62,7 +68,12 @@ const compare = <T>(a: T, b: T): number => {
   return a > b ? 1 : 0
 }
 
+const redundancyRules = new Set(rules.filter((rule) => rule.isAboutRedundancy).map(({ id }) => id))
+
 const bySeriousness = (a: Finding, b: Finding): number =>
+  compare(a.severity === 'warning', b.severity === 'warning') ||
+  compare(b.harm === 'cannot-start', a.harm === 'cannot-start') ||
+  compare(redundancyRules.has(b.rule), redundancyRules.has(a.rule)) ||
   compare(a.doubt !== undefined, b.doubt !== undefined) ||
   compare(harmsByRank.indexOf(b.harm), harmsByRank.indexOf(a.harm)) ||
   compare(getLongestOutageMs(b), getLongestOutageMs(a)) ||
@@ -113,40 +124,29 @@ const deduplicate = <T>(list: readonly T[]): T[] => [
   ...new Map(list.map((item) => [JSON.stringify(item), item])).values(),
 ]
 
-const memoize = <Key, Value>(compute: (key: Key) => Value): ((key: Key) => Value) => {
-  const cache = new Map<Key, Value>()
-  return (key) => {
-    if (!cache.has(key)) cache.set(key, compute(key))
-    return cache.get(key) as Value
-  }
-}
+const getIgnorePatterns = memoizeWeakly(({ text }: SourceFile) => parseIgnoreComments(text))
 
 /** A file with several configurations counts once. */
 const listExaminedFiles = (
-  analyzersByFile: readonly [SourceFile, ReadonlySet<string> | undefined][],
+  analyzersByFile: readonly [SourceFile, ReadonlySet<string>][],
 ): ExaminedFile[] => {
-  const byLocation = groupBy(
-    analyzersByFile.filter(([, names]) => names),
-    ([{ host, path }]) =>
-      JSON.stringify({ ...(host ? { host: toDisplayText(host) } : {}), file: toDisplayText(path) }),
+  const byLocation = groupBy(analyzersByFile, ([{ host, path }]) =>
+    JSON.stringify({ ...(host ? { host: toDisplayText(host) } : {}), file: toDisplayText(path) }),
   )
 
   return [...byLocation].map(([location, group]) => ({
     ...JSON.parse(location),
-    programs: [...new Set(group.flatMap(([, names = []]) => [...names]))],
+    programs: [...new Set(group.flatMap(([, names]) => [...names]))],
   }))
 }
 
-/**
- * Runs all rules against the discovered files and cluster. `ignore` holds the `--ignore` patterns.
- * A rule that throws is listed as not examined.
- */
-export const analyzeDiscovery = (
-  discovery: Discovery,
-  ignore: readonly string[] = [],
-  apiBackends: readonly string[] = [],
-): Analysis => {
-  const site = openSite(unpackEmbeddedFiles(discovery), apiBackends)
+interface RuleResults {
+  site: OpenSite
+  mistakes: { rule: string; mistake: Mistake }[]
+  failedRules: Unexamined[]
+}
+
+const applyRules = (site: OpenSite): RuleResults => {
   for (const analyzer of analyzers) site.read(analyzer)
 
   const failedRules: Unexamined[] = []
@@ -163,68 +163,125 @@ export const analyzeDiscovery = (
     }
   })
 
-  const redaction = createRedaction([
-    ...new Set([...site.recognised].map((file) => (file.origin ?? file).text)),
-  ])
-  const files = new Map(site.files.map((file) => [`${file.host ?? ''}\0${file.path}`, file]))
-  const fileAt = (host: string | undefined, path: string): SourceFile | undefined =>
-    files.get(`${host ?? ''}\0${path}`)
+  return { site, mistakes, failedRules }
+}
 
-  const getIgnorePatterns = memoize(parseIgnoreComments)
+const evaluateMistakes = (
+  { site, mistakes }: RuleResults,
+  ignore: readonly string[],
+  redaction: Redaction,
+): EvaluatedMistake[] => {
   const findDoubt = createDoubtFinder(site)
-  const evaluated = mistakes
-    .map(({ rule, mistake: reportedMistake }): EvaluatedMistake => {
-      const file = reportedMistake.at && fileAt(reportedMistake.host, reportedMistake.at.file)
-      const mistake =
-        file && getSeverity(reportedMistake) === 'error'
-          ? { ...reportedMistake, doubt: findDoubt(reportedMistake, file) }
-          : reportedMistake
-      const originalFile = file?.origin ?? file
-      const at = mistake.at && {
-        file: originalFile?.path ?? mistake.at.file,
-        line: mistake.at.line,
-      }
+  const files = new Map(
+    [...site.outerFiles, ...site.files].map((file) => [`${file.host ?? ''}\0${file.path}`, file]),
+  )
 
-      return {
-        mistake,
-        finding: toFinding(
-          rule,
-          mistake,
-          originalFile && at && getSourceLines(originalFile)[at.line - 1],
-          redaction,
-        ),
-        isSilenced: [...ignore, ...getIgnorePatterns(originalFile?.text ?? '')].some((pattern) =>
-          matchesIgnorePattern(pattern, { rule, host: mistake.host, at }),
-        ),
-      }
-    })
+  return mistakes.map(({ rule, mistake: reported }) => {
+    const { host } = reported
+    const findFile = (path: string): SourceFile | undefined => files.get(`${host ?? ''}\0${path}`)
+    const file = reported.at && findFile(reported.at.file)
+    const doubt =
+      file && getSeverity(reported) === 'error' ? findDoubt(reported, file) : reported.doubt
+
+    const machine = site.inventory?.machines.find(({ name }) => name === host)
+    const mistake = warnAboutQuotes(
+      restateForTemplate({ ...reported, doubt }, findFile, machine),
+      file,
+    )
+
+    const original = file?.origin ?? file
+    const at = mistake.at && { file: original?.path ?? mistake.at.file, line: mistake.at.line }
+    const source = original && at && getSourceLines(original)[at.line - 1]
+    const patterns = [...ignore, ...(original ? getIgnorePatterns(original) : [])]
+
+    return {
+      mistake,
+      finding: toFinding(rule, mistake, source, redaction),
+      isSilenced: patterns.some((pattern) => matchesIgnorePattern(pattern, { rule, host, at })),
+      findFile,
+    }
+  })
+}
+
+interface Coverage {
+  examined: [SourceFile, ReadonlySet<string>][]
+  unexamined: Unexamined[]
+  unrelated: number
+}
+
+const describeCoverage = ({ site, mistakes, failedRules }: RuleResults): Coverage => {
+  const gaps = findCoverageGaps(site)
+  const followed = listFollowedFiles(site).filter((file) => !site.examined.has(file))
+  const { unexamined, unrelated } = findUnrecognisedInput(site, followed)
+
+  const examined: Coverage['examined'] = [
+    ...site.files.filter((file) => site.examined.has(file) && !gaps.has(file)),
+    ...followed,
+  ].map((file) => [file, site.examined.get(file) ?? new Set(['kubernetes'])])
+
+  // An inventory alone does not show that there is a cluster.
+  if (site.inventory && examined.length + mistakes.length > 0) {
+    examined.push([{ path: site.inventory.path, text: '' }, new Set(['ansible'])])
+  }
+
+  const unknowns = [...listSkippedRules(site), ...listOpenQuestions(site)]
+  const explained = new Set(unknowns.map(({ what }) => what))
+  const skipped = site.unexamined.filter(({ what }) => !explained.has(what))
+
+  return {
+    examined,
+    unexamined: [...gaps.values(), ...failedRules, ...unknowns, ...skipped, ...unexamined],
+    unrelated,
+  }
+}
+
+/** A template and what it renders can both have secrets. */
+const listQuotableTexts = ({ recognised }: OpenSite): string[] =>
+  [...recognised].flatMap(({ text, origin }) =>
+    origin?.sourceLines ? [text, origin.text] : (origin?.text ?? text),
+  )
+
+/**
+ * Runs all rules against the discovered files and cluster. `ignore` holds the `--ignore` patterns.
+ * A rule that throws is listed as not examined.
+ */
+export const analyzeDiscovery = (
+  discovery: Discovery,
+  ignore: readonly string[] = [],
+  apiBackends: readonly string[] = [],
+): Analysis => {
+  const sites = openSites(discovery, apiBackends)
+  const results = sites.map(applyRules)
+  const redaction = createRedaction([...new Set(sites.flatMap(listQuotableTexts))])
+
+  const evaluated = results
+    .flatMap((result) => evaluateMistakes(result, ignore, redaction))
     .sort((a, b) => bySeriousness(a.finding, b.finding))
-
   const listFindings = (isSilenced: boolean): Finding[] =>
     deduplicate(
       evaluated.filter((entry) => entry.isSilenced === isSilenced).map((entry) => entry.finding),
     )
 
-  const gaps = findCoverageGaps(site)
-  const { unexamined, unrelated } = findUnrecognisedInput(site)
+  const coverage = results.map(describeCoverage)
+  const unrelated = Math.min(...coverage.map((entry) => entry.unrelated))
+  const unexamined = coverage
+    .flatMap((entry) => entry.unexamined)
+    .map((entry) => ({
+      ...entry,
+      what: toDisplayText(entry.what),
+      reason: toDisplayText(redaction.sentence(entry.reason)),
+    }))
+
   const diagnosis: Diagnosis = {
     findings: listFindings(false),
     silenced: listFindings(true),
     ...(discovery.api ? { isLive: true } : {}),
-    examined: listExaminedFiles(
-      site.files.filter((file) => !gaps.has(file)).map((file) => [file, site.examined.get(file)]),
-    ),
-    unexamined: deduplicate(
-      [...gaps.values(), ...failedRules, ...site.unexamined, ...unexamined].map((entry) => ({
-        ...entry,
-        what: toDisplayText(entry.what),
-        reason: toDisplayText(redaction.sentence(entry.reason)),
-      })),
-    ),
+    examined: listExaminedFiles(coverage.flatMap((entry) => entry.examined)),
+    unexamined: deduplicate(unexamined),
     ...(unrelated > 0 ? { unrelated } : {}),
   }
 
-  return { diagnosis, mistakes: evaluated, fileAt, hide: redaction }
+  return { diagnosis, mistakes: evaluated, hide: redaction }
 }
 
 export const diagnoseDiscovery = (

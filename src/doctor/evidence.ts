@@ -1,20 +1,17 @@
 // Decides whether an error may be a false positive, for example because an haproxy or etcd file
 // serves something other than Kubernetes. Such a doubt downgrades the error to a warning.
 
-import { posix } from 'node:path'
 import type { SourceFile } from './analyzer.js'
+import { listParentDirectories } from './find-files.js'
 import type { Mistake } from './finding.js'
+import { isTemplate } from './formats/setting.js'
 import { kubernetesNamePattern } from './keepalived/balancers.js'
 import { listApiProxies } from './proxy/api-proxies.js'
 import type { OpenSite } from './site.js'
 
 const kubernetesKeywords = /kube(adm|let|ctl|-apiserver|spray)|kubernetes|k8s|k3s|k0s|rke2|talos/i
-const otherServiceKeywords = /patroni|postgres|mysql|mariadb|redis|apisix|vitess|milvus|openstack/i
-
-const listParentDirectories = (path: string): string[] => {
-  const directory = posix.dirname(path)
-  return directory === path ? [] : [directory, ...listParentDirectories(directory)]
-}
+const otherServiceKeywords =
+  /patroni|postgres|mysql|mariadb|redis(?!patch)|apisix|vitess|milvus|openstack/i
 
 /**
  * Returns a predicate for whether a file belongs to a Kubernetes setup. If the file itself does not
@@ -22,7 +19,9 @@ const listParentDirectories = (path: string): string[] => {
  * services decides. Without a majority, only files that the user named explicitly count.
  */
 const createPurposeClassifier = (site: OpenSite): ((file: SourceFile) => boolean) => {
-  const proxyFiles = new Set(listApiProxies(site).map(({ proxy }) => proxy.at.file))
+  const proxyFiles = new Set(
+    listApiProxies(site).flatMap(({ file, proxy }) => [proxy.at.file, file.origin?.path]),
+  )
   const votes = new Map<string, number>()
   const originalFiles = new Map(
     site.files.map(({ path, text, origin }) => [origin?.path ?? path, origin?.text ?? text]),
@@ -68,6 +67,15 @@ export const createDoubtFinder = (
   return ({ at, harm }, file) => {
     if (at && file.origin?.conditional?.has(at.line)) {
       return 'The template writes this line only in some cases.'
+    }
+    if (file.origin?.isEditedLater) return 'A later task changes this file.'
+    if (
+      harm === 'cannot-start' &&
+      file.origin?.isFromAnsible &&
+      !file.host &&
+      isTemplate(file.origin)
+    ) {
+      return 'The variables of an inventory can produce another text.'
     }
     if (harm === 'cannot-start') return file.origin?.doubt
     return servesKubernetes(file) ? undefined : 'Nothing shows that this file serves Kubernetes.'

@@ -5,7 +5,7 @@ import { posix } from 'node:path'
 import type { SourceFile } from './analyzer.js'
 
 /** Matches one name against `*` and `?`, without the backtracking of a regular expression. */
-const matchesGlob = (pattern: string, name: string): boolean => {
+export const matchesGlob = (pattern: string, name: string): boolean => {
   let patternIndex = 0
   let nameIndex = 0
   let lastStarIndex = -1
@@ -83,6 +83,10 @@ export const findFiles = (
     const commonCount = file === from ? 0 : countCommonSegments(patternSegments, segments)
     if (commonCount === 0) return noMatchScore
 
+    // Ansible gives a file its real path, and many components have a directory such as conf.d.
+    const isElsewhere = commonCount < patternSegments.filter(Boolean).length
+    if (isGlob && isElsewhere && file.origin?.isFromAnsible) return noMatchScore
+
     const matchesOnlyByName = commonCount === 1
     const isBeside =
       normaliseRoleDirectory(posix.dirname(file.path)) === normaliseRoleDirectory(directory) ||
@@ -107,4 +111,10 @@ export const findFiles = (
   }
 
   return matches.sort((a, b) => (a.path < b.path ? -1 : 1))
+}
+
+/** The directories above a path, the nearest first. */
+export const listParentDirectories = (path: string): string[] => {
+  const directory = posix.dirname(path)
+  return directory === path ? [] : [directory, ...listParentDirectories(directory)]
 }

@@ -7,6 +7,10 @@ import { basename, dirname, relative, sep } from 'node:path'
 const configDirectoryPattern =
   /^(etc|usr|var|lib|opt|run|srv|root|home|default|sysconfig|systemd|system|units?|services?|haproxy|nginx|keepalived|corosync|pacemaker|cib|etcd|kubernetes|kube(let|adm|-vip|-proxy)|\.kube|manifests|patches|pki|ssl|conf|configs?|cfg|bin|scripts|includes?|snippets|streams?|files|templates|.*\.d|.*-(enabled|available))$/i
 
+/** The last directories of a path that only structure a repository. */
+const repositoryDirectoriesPattern =
+  /((^|\/)(roles\/.*|docs?\/\D*|\d\d[-_]\D*|(\d+[-_.])?(ansible|playbooks?|tasks|terraform|vagrant|docs?|guides?|examples?|install\w*|setup|bootstrap|provision\w*|deploy\w*|helpers|src)))+$/i
+
 const isInside = (path: string, directory: string): boolean =>
   path === directory || path.startsWith(directory.endsWith(sep) ? directory : directory + sep)
 
@@ -29,7 +33,10 @@ export const inferHostsFromPaths = (
   const directories = files.map((file) => {
     const segments = relative(commonRoot, dirname(file)).split(sep)
     const configIndex = segments.findIndex((name) => configDirectoryPattern.test(name))
-    return segments.slice(0, configIndex < 0 ? undefined : configIndex).join(sep)
+    return segments
+      .slice(0, configIndex < 0 ? undefined : configIndex)
+      .join(sep)
+      .replace(repositoryDirectoriesPattern, '')
   })
 
   // Name a host after its directory, or after the whole relative path if that name is ambiguous.

@@ -17,6 +17,12 @@ export const limits = {
   /** Files and directories. */
   entries: 20_000,
   directoryDepth: 32,
+  inventories: 8,
+  inventoryHosts: 2000,
+  /** For the playbooks and templates of one inventory. */
+  templateSteps: 5_000_000,
+  /** For all inventories. */
+  ansibleMs: 30_000,
 } as const
 
 export const fileTooLargeReason = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`

@@ -3,7 +3,14 @@
 
 import { describeError } from '../base/describe-error.js'
 import type { Discovery } from '../model/discovery.js'
-import type { ParsedFile, Reader, Siblings, Site, SourceFile } from './analyzer.js'
+import {
+  type ParsedFile,
+  type Reader,
+  type Siblings,
+  type Site,
+  type SourceFile,
+  toSourceLine,
+} from './analyzer.js'
 import { findFiles } from './find-files.js'
 import { fileTooLargeReason, InputLimitError, limits } from './limits.js'
 
@@ -23,7 +30,11 @@ export interface OpenSite extends Site {
   /** Files that a reader recognised or used, whether or not it could parse them. */
   recognised: ReadonlySet<SourceFile>
   unexamined: readonly Unexamined[]
+  /** The inventories, playbooks, tasks and variables that were read. */
+  ansiblePaths: ReadonlySet<string>
 }
+
+type Surroundings = Pick<OpenSite, 'inventory' | 'outerFiles' | 'ansiblePaths'>
 
 interface ParseAttempt<Config> {
   file: SourceFile
@@ -38,6 +49,12 @@ interface ParseAttempt<Config> {
 /** The path, with the host unless the path shows it. */
 export const formatSourceName = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
   host === undefined || `/${path}`.includes(`/${host}/`) ? path : `${host}:${path}`
+
+/** A template is named once, whatever host it was rendered for. */
+export const formatSourceLine = (file: SourceFile, line: number | undefined): string => {
+  const name = file.origin?.sourceLines ? file.origin.path : formatSourceName(file)
+  return line === undefined ? name : `${name}:${toSourceLine(file, line)}`
+}
 
 const tryParse = <Config>(
   reader: Reader<Config>,
@@ -60,7 +77,7 @@ const tryParse = <Config>(
     merge: (part) => void included.add(part),
     skip: (skippedFile, line, reason) =>
       void skipped.push({
-        what: `${formatSourceName(skippedFile)}${line === undefined ? '' : `:${line}`}`,
+        what: formatSourceLine(skippedFile, line),
         reason,
       }),
     include: (pattern, from, line) => {
@@ -139,7 +156,11 @@ const findCopies = (files: readonly SourceFile[]): SourceFile[] => {
  * Gives access to the parsed files of a discovery. A host with an empty name holds the files whose
  * host is unknown.
  */
-export const openSite = (discovery: Discovery, apiBackends: readonly string[] = []): OpenSite => {
+export const openSite = (
+  discovery: Discovery,
+  apiBackends: readonly string[] = [],
+  surroundings: Surroundings = { inventory: undefined, outerFiles: [], ansiblePaths: new Set() },
+): OpenSite => {
   const unexamined: Unexamined[] = [...discovery.unexamined]
   const filesByHost = discovery.hosts.map(({ name, files }) =>
     files
@@ -186,6 +207,7 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
       })
 
   return {
+    ...surroundings,
     discovery,
     files: filesByHost.flat(),
     examined,

@@ -33,26 +33,23 @@ describe('quorate doctor', () => {
 
     expect(status).toBe(4)
     expect(out).toMatchInlineSnapshot(`
-      "error etcd/quorum
-        where    etcd.service:14
-                 14 | --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380\\
-        mistake  etcd has 2 members.
-        effect   If either machine fails, the API is down until that member is back.
-        fix      # First count the members with \`etcdctl member list\`. Add each new
-                 # one to a running cluster with \`etcdctl member add --learner\`, and
-                 # promote it when it runs: a voting member that does not run can stop
-                 # the cluster. For a new cluster:
-                 --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380,NAME3=https://ADDRESS3:2380
+      "error etcd/quorum  etcd.service:14
+        etcd has 2 members. If either machine fails, the API is down until that member
+        is back.
+      warning systemd/no-restart  etcd.service:6
+        systemd does not restart etcd after a failure. If etcd crashes, it stays down
+        on this machine until somebody logs in.
 
-      warning systemd/no-restart
-        where    etcd.service:6
-                 6 | ExecStart=/usr/local/bin/etcd \\
-        mistake  systemd does not restart etcd after a failure.
-        effect   If etcd crashes, it stays down on this machine until somebody logs
-                 in.
-        fix      # Add before line 6:
-                 Restart=on-failure
-                 RestartSec=1
+      fix etcd.service
+        # Add before line 6:
+        Restart=on-failure
+        RestartSec=1
+        # For etcd/quorum:
+        # First count the members with \`etcdctl member list\`. Add each new one to a
+        # running cluster with \`etcdctl member add --learner\`, and promote it when it
+        # runs: a voting member that does not run can stop the cluster. For a new
+        # cluster:
+        --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380,NAME3=https://ADDRESS3:2380
 
       1 error, 1 warning in 1 file (etcd, systemd); 1 unrelated file.
       more: quorate explain etcd/quorum
@@ -111,7 +108,7 @@ describe('quorate doctor', () => {
     ]) {
       expect(await doctor(directory, '.', '--ignore', pattern)).toMatchObject({
         status: 0,
-        out: expect.stringContaining('2 silenced'),
+        out: expect.stringMatching(/2\ssilenced/),
       })
     }
 

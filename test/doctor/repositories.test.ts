@@ -68,7 +68,8 @@ describe('a configuration in another file', () => {
       },
     ])
     expect(findings[0].correction[0]).toBe(`# Add after line ${line + 3}:`)
-    expect([examined, unexamined]).toEqual([[{ file: path, programs: ['haproxy'] }], []])
+    expect(examined).toEqual([{ file: path, programs: ['haproxy'] }])
+    expect(unexamined).toMatchObject(path === 'Vagrantfile' ? [{ what: path }] : [])
   })
 
   it('is evaluated with the script that the same file writes', async () => {

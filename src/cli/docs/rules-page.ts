@@ -3,6 +3,8 @@ import { limits } from '../../doctor/limits.js'
 import { maxProxyConfigItems } from '../../doctor/proxy/limits.js'
 import { generatedNote, markdownTable } from './markdown.js'
 
+const withoutInventory = 'templates are examined without the inventory'
+
 const limitRows = [
   ['Size of a file', `${limits.fileBytes / 2 ** 20} MiB`, 'the file is not examined'],
   ['Length of a line', `${limits.lineCharacters} characters`, 'the file is not examined'],
@@ -15,6 +17,11 @@ const limitRows = [
   ],
   ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
   ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
+  ['Ansible inventories', `${limits.inventories}`, 'the others are not examined'],
+  ['Hosts of an inventory', `${limits.inventoryHosts}`, withoutInventory],
+  ['Steps for the templates of an inventory', `${limits.templateSteps}`, withoutInventory],
+  ['Output of a template', `${limits.fileBytes / 2 ** 20} MiB`, withoutInventory],
+  ['Time for all playbooks and templates', `${limits.ansibleMs / 1000} s`, withoutInventory],
   ['Nested directories', `${limits.directoryDepth}`, 'the directory is not examined'],
   ['Files and directories', `${limits.entries}`, 'nothing is examined (Q8002)'],
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],

@@ -2,82 +2,13 @@
 // fix), what goes down with a node or zone, the inputs that could not be inspected, and a summary.
 
 import type { Diagnosis } from '../../doctor/diagnose.js'
-import type { Finding } from '../../doctor/finding.js'
 import type { Patch } from '../../doctor/patch/patch.js'
-import { formatSourceName } from '../../doctor/site.js'
 import { plural } from '../../drill/report/format.js'
 import { shellQuote } from '../../machine/process.js'
 import { wrapLines } from '../help.js'
-import { type Palette, truncateTo } from '../style.js'
+import type { Palette } from '../style.js'
+import { formatLocation, renderFindings } from './findings.js'
 import { formatImpactVerdict, renderImpact } from './impact.js'
-
-const formatLocation = ({ host, at }: Pick<Finding, 'host' | 'at'>): string =>
-  at ? `${formatSourceName({ host, path: at.file })}:${at.line}` : (host ?? '')
-
-/** Findings that differ only in their location, as on hosts with the same file, are shown once. */
-const groupFindings = (findings: readonly Finding[]): Finding[][] => {
-  const groups = new Map<string, Finding[]>()
-  for (const finding of findings) {
-    const key = JSON.stringify([
-      finding.rule,
-      finding.severity,
-      finding.source,
-      finding.message,
-      finding.consequence,
-      finding.doubt,
-      finding.correction,
-    ])
-
-    const group = groups.get(key) ?? []
-    groups.set(key, group)
-    group.push(finding)
-  }
-
-  return [...groups.values()]
-}
-
-/**
- * Replaces the spaces in quoted commands with NUL, so that wrapping keeps each command on one line
- * for copying.
- */
-const protectCommands = (text: string): string =>
-  text.replace(/`[^`]*`/g, (command) => command.replaceAll(' ', '\0'))
-
-const renderFinding = (group: readonly Finding[], palette: Palette, columns: number): string[] => {
-  const [first] = group
-  if (!first) return []
-
-  const { severity, rule, at, source, message, consequence, doubt, correction } = first
-  const withLabel = (label: string, lines: readonly string[]): string[] =>
-    lines.map((line, i) => `  ${palette.dim((i === 0 ? label : '').padEnd(9))}${line}`)
-
-  // The indent and the label take 11 columns.
-  const wrapText = (text: string): string[] => wrapLines(text, Math.max(30, columns - 11))
-  const commonIndent = correction.reduce(
-    (minimum, line) => Math.min(minimum, Math.max(0, line.search(/\S/))),
-    80,
-  )
-
-  // Wrap the comments in a fix. Configuration lines only lose their common indent.
-  const correctionLines = correction.flatMap((line) =>
-    /^\s*# /.test(line)
-      ? wrapLines(protectCommands(line.trim().slice(2)), Math.max(30, columns - 13)).map(
-          (part) => `# ${part.replaceAll('\0', ' ')}`,
-        )
-      : palette.green(line.slice(commonIndent)),
-  )
-
-  return [
-    `${palette.bold(severity === 'error' ? palette.red(severity) : palette.yellow(severity))} ${palette.bold(rule)}`,
-    ...withLabel('where', group.map(formatLocation).filter(Boolean).map(palette.cyan)),
-    ...withLabel('', source ? [`${palette.dim(`${at?.line} |`)} ${truncateTo(source, 240)}`] : []),
-    ...withLabel('mistake', wrapText(message)),
-    ...withLabel('effect', wrapText(consequence).map(palette.bold)),
-    ...withLabel('doubt', doubt ? wrapText(doubt) : []),
-    ...withLabel('fix', correctionLines),
-    '',
-  ]
-}
 
 const maxUnexamined = 20
 
@@ -101,6 +32,8 @@ const renderUnexamined = (
   ]
 }
 
+const liveHint = 'The files leave questions open. For the whole cluster: quorate doctor --ssh HOST'
+
 const renderSummary = (
   { findings, silenced, examined, unexamined, unrelated, isLive, impact }: Diagnosis,
   palette: Palette,
@@ -121,8 +54,10 @@ const renderSummary = (
       : ''
 
   const partialCount = unexamined.filter(({ isPartial }) => isPartial).length
+  const skippedCount = unexamined.length - partialCount
   const remarks = [
     ...(partialCount > 0 ? [`${partialCount} more examined only in part`] : []),
+    ...(skippedCount > 0 ? [`${plural(skippedCount, 'place')} not examined`] : []),
     ...(silenced.length > 0 ? [`${silenced.length} silenced`] : []),
     ...(unrelated ? [plural(unrelated, 'unrelated file')] : []),
   ]
@@ -135,10 +70,11 @@ const renderSummary = (
   return [
     ...sentences.flatMap((sentence) => wrapLines(sentence, columns)).map(palette.bold),
     ...(findings[0] ? [`${palette.dim('more:')} quorate explain ${findings[0].rule}`] : []),
+    ...(unexamined.length > 0 && !isLive ? [liveHint] : []),
   ]
 }
 
-/** Renders the result of `quorate doctor`. With `showAll`, no list is truncated. */
+/** Renders the result of `quorate doctor`. With `showAll`, nothing is shortened. */
 export const renderDiagnosis = (
   diagnosis: Diagnosis,
   palette: Palette,
@@ -147,7 +83,7 @@ export const renderDiagnosis = (
 ): string =>
   [
     ...renderUnexamined(diagnosis, true, palette, showAll),
-    ...groupFindings(diagnosis.findings).flatMap((group) => renderFinding(group, palette, columns)),
+    ...renderFindings(diagnosis.findings, palette, columns, showAll),
     ...(diagnosis.impact ? renderImpact(diagnosis.impact, palette, columns, showAll) : []),
     ...renderUnexamined(diagnosis, false, palette, showAll),
     ...renderSummary(diagnosis, palette, columns),

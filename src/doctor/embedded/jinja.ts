@@ -4,7 +4,7 @@ const statementPattern = /\{%[-+]?\s{0,20}(\w+).{0,500}?%\}/g
 
 /** Returns a placeholder that the readers recognise and that is valid anywhere in YAML. */
 const toPlaceholder = (expression: string): string =>
-  `<${/[A-Za-z_]\w*/.exec(expression)?.[0] ?? 'value'}>`
+  `<${/[A-Za-z_\d](?:[\w.-]*\w)?/.exec(expression)?.[0] ?? 'value'}>`
 
 /**
  * Puts each comment, statement and expression on one line, without changing the numbers of the

@@ -1,5 +1,5 @@
-// Finds text that may be a configuration file inside another file: shell here-documents, YAML
-// literal blocks and Markdown code blocks.
+// Finds text that may be a configuration file inside another file: shell here-documents and
+// strings, YAML literal blocks and Markdown code blocks.
 
 import { checkNesting } from '../limits.js'
 
@@ -12,10 +12,12 @@ export interface EmbeddedPart {
   lines: readonly string[]
   /** True for a code block in documentation, which may omit lines. */
   isExcerpt: boolean
+  /** True if it is, or can be, within the quotes of a shell. */
+  mayBeQuoted?: true | undefined
 }
 
-/** `end` is the index of the first line after the block. */
-type Block = Pick<EmbeddedPart, 'name' | 'lines'> & { end: number }
+/** `end` is the index of the first line after the block. A string begins on its opening line. */
+type Block = Pick<EmbeddedPart, 'name' | 'lines'> & { end: number; isString?: true }
 
 const getIndent = (line: string): number => line.search(/\S/)
 
@@ -31,6 +33,30 @@ const dedent = (lines: readonly string[]): string[] => {
 /** Reads a line as a here-document delimiter, ignoring the closing quotes of `sh -c`. */
 const getDelimiter = (line: string): string => line.trim().replace(/["');]{1,3}$/, '')
 
+const findOutputPath = (command: string): string | undefined =>
+  [...command.matchAll(/(?:>|\btee[ \t]+(?:-a[ \t]+)?)[ \t]{0,9}["']?([^\s"'<>|;&]{1,300})/g)]
+    .map(([, path]) => path)
+    .find((path) => path !== '/dev/null')
+
+const maxStringLines = 500
+
+/** Reads a quoted string of several lines, which `<<<`, `echo` or `printf` writes to a file. */
+const parseQuotedString = (lines: readonly string[], index: number): Block | undefined => {
+  const opening = /(?:<<<|\becho(?: -e)?|\bprintf) {0,9}(["'])([^"']*)$/.exec(lines[index] ?? '')
+  if (!opening) return undefined
+
+  const [, quote, firstLine] = opening
+  const text = [firstLine, ...lines.slice(index + 1, index + maxStringLines)].join('\n')
+  const length = text.search(quote === '"' ? /(?<!\\)"/ : /'/)
+  const closingLine = text.slice(length).split('\n', 1)[0]
+  const name = findOutputPath(`${opening.input.slice(0, opening.index)} ${closingLine}`)
+  if (length < 0 || !name) return undefined
+
+  const content = text.slice(0, length)
+  const body = (quote === '"' ? content.replace(/\\([$`"\\])/g, '$1') : content).split('\n')
+  return { name, end: index + body.length, lines: dedent(body), isString: true }
+}
+
 const parseHereDocument = (
   lines: readonly string[],
   index: number,
@@ -45,13 +71,8 @@ const parseHereDocument = (
   while (getDelimiter(lines[end] ?? '') !== delimiter) end++
 
   const body = dedent(lines.slice(index + 1, end))
-  const targets = [
-    ...openingLine.matchAll(/(?:>|\btee[ \t]+(?:-a[ \t]+)?)[ \t]{0,9}["']?([^\s"'<>|;&]{1,300})/g),
-  ]
-  const name = targets.map(([, path]) => path).find((path) => path !== '/dev/null')
-
   return {
-    name,
+    name: findOutputPath(openingLine),
     end: end + 1,
     lines: quote ? body : body.map((line) => line.replace(/\\([$`\\])/g, '$1')),
   }
@@ -138,15 +159,18 @@ const findNestedParts = (
   const hereDocuments = new Set<number>()
   for (let index = 0; index < lines.length; index++) {
     const fence = isMarkdown ? parseFencedBlock(lines, index) : undefined
-    const hereDocument = fence ? undefined : parseHereDocument(lines, index, lastIndexByDelimiter)
+    const hereDocument = fence
+      ? undefined
+      : (parseHereDocument(lines, index, lastIndexByDelimiter) ?? parseQuotedString(lines, index))
     const block = fence ?? hereDocument ?? parseLiteralBlock(lines, index)
     if (!block) continue
 
     const part = {
       name: block.name,
-      line: outer.line + index + 1,
+      line: outer.line + index + (block.isString ? 0 : 1),
       lines: block.lines,
       isExcerpt: false,
+      mayBeQuoted: block.isString,
     }
 
     const inner = findNestedParts(part, false, depth + 1)

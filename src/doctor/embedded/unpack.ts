@@ -2,7 +2,7 @@
 // renders templates. The `origin` of each resulting file points back to the file that it came from.
 
 import type { Discovery } from '../../model/discovery.js'
-import type { SourceFile } from '../analyzer.js'
+import { type SourceFile, toSourceLine } from '../analyzer.js'
 import { analyzers } from '../analyzers.js'
 import { etcdReader } from '../etcd/reader.js'
 import { getSourceLines, isScriptOrDocument, isTemplate } from '../formats/setting.js'
@@ -10,8 +10,10 @@ import { kubernetesReader } from '../kubernetes/reader.js'
 import { InputLimitError, limits } from '../limits.js'
 import { describeExceededLimit, formatSourceName } from '../site.js'
 import { systemdReader } from '../systemd/reader.js'
+import { withGeneratedServers } from './generated-servers.js'
 import { renderSampleTemplate } from './jinja.js'
 import { type EmbeddedPart, findEmbeddedParts } from './parts.js'
+import { findUnmarkedParts } from './unmarked.js'
 
 /**
  * An embedded file has the path `OUTER/<LINE>/NAME`. Shortens all such paths in a text to `OUTER`.
@@ -36,12 +38,15 @@ const renderIfTemplate = (file: SourceFile): SourceFile => {
     line: 1,
     ...file.origin,
     ...branches,
+    template: file.text,
     doubt: 'The template can produce another text.',
   }
 
   const renderedFile = { ...file, text, origin }
   return needsRendering(renderedFile) && !isTemplate(renderedFile) ? renderedFile : file
 }
+
+export const isConfiguration = (file: SourceFile): boolean => isRecognised(renderIfTemplate(file))
 
 const getPartName = ({ name, lines }: EmbeddedPart): string => {
   const sanitisedName = name?.replace(/[^\w./-]+/g, '').replace(/^[./]+|\.\.+|[./-]+$/g, '')
@@ -51,19 +56,32 @@ const getPartName = ({ name, lines }: EmbeddedPart): string => {
   )
 }
 
+const notesPattern = /\.(md|txt|rst|adoc|sh|bash)$|(^|\/)[^./]+$/i
+
 /**
  * Extracts the configurations embedded in a file, and the shell scripts that they may use. Throws
  * InputLimitError.
  */
 const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
-  const candidates = findEmbeddedParts(outer.path, getSourceLines(outer)).map((part) => {
+  const toCandidate = (part: EmbeddedPart) => {
     const file = {
       path: `${outer.path}/<${part.line}>/${getPartName(part)}`,
       text: `${part.lines.join('\n')}\n`,
     }
 
-    return { part, file, isConfiguration: isRecognised(renderIfTemplate(file)) }
-  })
+    return { part, file, isConfiguration: isConfiguration(file) }
+  }
+
+  const lines = getSourceLines(outer)
+  const candidates = findEmbeddedParts(outer.path, lines).map(toCandidate)
+  if (
+    notesPattern.test(outer.path) &&
+    /backend|listen|vrrp_|stream/.test(outer.text) &&
+    !isRecognised(outer)
+  ) {
+    const marked = candidates.flatMap((entry) => (entry.isConfiguration ? entry.part : []))
+    for (const part of findUnmarkedParts(lines, marked)) candidates.push(toCandidate(part))
+  }
 
   const relevantParts = candidates.filter(
     ({ part, isConfiguration }) => isConfiguration || part.name?.endsWith('.sh'),
@@ -74,7 +92,8 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
   }
 
   return relevantParts.map(
-    ({ part: { line, isExcerpt }, file: { path, text }, isConfiguration }) => ({
+    ({ part: { line, isExcerpt, mayBeQuoted }, file: { path, text }, isConfiguration }) => ({
+      host: outer.host,
       path,
       // Pad with empty lines, so that line numbers match the outer file.
       text: isConfiguration ? '\n'.repeat(line - 1) + text : text,
@@ -82,7 +101,9 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
       origin: {
         path: outer.path,
         text: outer.text,
-        line,
+        ...outer.origin,
+        line: toSourceLine(outer, line),
+        mayBeQuoted,
         doubt: isExcerpt ? 'The block can be an excerpt.' : undefined,
       },
     }),
@@ -90,18 +111,19 @@ const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
 }
 
 /**
- * Replaces scripts, manifests and documentation pages with the configurations embedded in them, and
- * renders templates. Files from live hosts are left unchanged.
+ * Returns a function that replaces a script, manifest or documentation page with the configurations
+ * embedded in it, and renders a sample of templates. It adds what exceeds a limit to `unexamined`.
  */
-export const unpackEmbeddedFiles = (discovery: Discovery): Discovery => {
-  const unexamined = [...discovery.unexamined]
+export const createUnpacker = (
+  unexamined: Discovery['unexamined'],
+): ((file: SourceFile) => SourceFile[]) => {
   let remainingBytes: number = limits.totalBytes
 
-  const unpackFile = (file: SourceFile, host: string): SourceFile[] => {
+  return (file: SourceFile): SourceFile[] => {
     if (describeExceededLimit(file)) return [file]
 
     try {
-      const parts = extractEmbeddedFiles(file)
+      const parts = extractEmbeddedFiles(file).map((part) => withGeneratedServers(part, file))
       remainingBytes -= parts.reduce((sum, { text }) => sum + text.length, 0)
       if (parts.length > 0 && remainingBytes < 0) {
         throw new InputLimitError(
@@ -116,18 +138,11 @@ export const unpackEmbeddedFiles = (discovery: Discovery): Discovery => {
       if (!(error instanceof InputLimitError)) throw error
 
       unexamined.push({
-        what: formatSourceName({ host: host || undefined, path: file.path }),
+        what: formatSourceName(file),
         reason: error.message,
       })
 
       return []
     }
   }
-
-  const hosts = discovery.hosts.map((host) =>
-    host.live
-      ? host
-      : { ...host, files: host.files.flatMap((file) => unpackFile(file, host.name)) },
-  )
-  return { ...discovery, hosts, unexamined }
 }

@@ -103,6 +103,7 @@ const suggestThreeMembers = (member: MemberConfig): string[] => {
 
 export const etcdQuorum: Rule = {
   id: 'etcd/quorum',
+  isAboutRedundancy: true,
   title: 'etcd does not survive the loss of one member',
   explanation: `etcd works only while more than half of its members do. With one or two members, the loss of any of them stops all reads and
 writes of the API; two fail twice as often as one. Three members survive one loss, four also only one, and five two.

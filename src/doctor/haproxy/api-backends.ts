@@ -2,7 +2,7 @@
 // effective listeners, servers, health checks and timeouts for doctor's rules.
 
 import { normaliseListenAddress } from '../proxy/endpoint.js'
-import { hasPlaceholder } from '../proxy/placeholder.js'
+import { hasPlaceholder, mayBeSeveralServers } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
 import { type ApiProxy, type ProxyListener, toOptionsField } from '../proxy/summary.js'
 import { isSectionCertain } from './check-sections.js'
@@ -219,7 +219,7 @@ const summarise = (
       !servers.some(
         ({ line, options }) => line.words[0] === 'server-template' || options.has('resolvers'),
       ) &&
-      !(servers.length === 1 && hasPlaceholder(servers[0]?.address ?? '')),
+      !(servers.length === 1 && mayBeSeveralServers(servers[0])),
     check: check && {
       kind: check.kind,
       ...(check.path !== undefined && { path: check.path }),

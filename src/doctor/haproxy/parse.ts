@@ -6,7 +6,11 @@ import { posix } from 'node:path'
 import type { Reader, Siblings, SourceFile } from '../analyzer.js'
 import { checkNesting } from '../limits.js'
 import { checkCount } from '../proxy/limits.js'
-import { classifyTemplateStatement, hasPlaceholder } from '../proxy/placeholder.js'
+import {
+  classifyTemplateStatement,
+  findVariableName,
+  hasPlaceholder,
+} from '../proxy/placeholder.js'
 import { checkLine } from './check-line.js'
 import { checkSections } from './check-sections.js'
 import { Conditions } from './conditions.js'
@@ -267,7 +271,10 @@ class Parser {
       /^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) &&
       line.words.some(hasPlaceholder)
     ) {
-      this.skip(line.at.line, 'the value of a variable is unknown')
+      // No rule needs more of a host's address than whose it is.
+      const word = line.words.find((text) => hasPlaceholder(text) && !text.includes('.ansible_'))
+      if (word)
+        this.skip(line.at.line, `the value of ${findVariableName(word) ?? 'a variable'} is unknown`)
     }
   }
 }

@@ -5,7 +5,7 @@
 import { posix } from 'node:path'
 import type { LiveHost } from '../../model/discovery.js'
 import type { VrrpTimes } from '../../virtual-ip/keepalived/outages.js'
-import { locateLine, type Site, type SourceFile } from '../analyzer.js'
+import { isDeployed, locateLine, type Site, type SourceFile } from '../analyzer.js'
 import { listApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
 import { type Block, findBlocks, findLastBlock } from './blocks.js'
@@ -108,6 +108,9 @@ const getDirectory = ({ file }: Balancer): string => posix.dirname(file.origin?.
  */
 export const areOnDifferentMachines = (a: Balancer, b: Balancer): boolean => {
   if (a.file === b.file) return a.config !== b.config
+  if (isDeployed(a.file) || isDeployed(b.file)) {
+    return isDeployed(a.file) && isDeployed(b.file) && a.file.host !== b.file.host
+  }
   if (a.file.host !== b.file.host) return true
   if ([a, b].some(({ file }) => isBackupOrSample(file.path))) return false
 
@@ -134,7 +137,13 @@ export const findDoubtAboutPair = (a: Balancer, b: Balancer): string | undefined
   const isNear =
     getDirectory(a) === getDirectory(b) ||
     posix.dirname(getDirectory(a)) === posix.dirname(getDirectory(b))
-  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveDifferentSettings(a, b))) {
+  if (
+    a.file === b.file ||
+    a.live ||
+    isDeployed(a.file) ||
+    isNamedAlike ||
+    (isNear && haveDifferentSettings(a, b))
+  ) {
     return undefined
   }
 
@@ -216,7 +225,9 @@ export const describeDowntime = ({ isKnownAsApi }: Balancer): string =>
 /** Names another balancer, for use in a message. */
 export const describePeer = ({ config, file }: Balancer): string =>
   config.machine ??
-  (file.origin ? `line ${file.origin.line} of ${file.path}` : (file.host ?? file.path))
+  (file.origin && !isDeployed(file)
+    ? `line ${file.origin.line} of ${file.origin.path}`
+    : (file.host ?? file.path))
 
 /**
  * Returns the VRRP parameters that determine the failover time. The standby with the highest

@@ -2,7 +2,7 @@
 // and `real_server`), instead of haproxy or nginx.
 
 import { span } from '../../model/outage-span.js'
-import type { Rule, Site } from '../analyzer.js'
+import type { Rule, Site, SourceFile } from '../analyzer.js'
 import type { Located } from '../correction.js'
 import { formatOutageSpan, seriousOutageMs } from '../finding.js'
 import {
@@ -10,10 +10,15 @@ import {
   confirmReadyz,
   findAnonymousRefusal,
 } from '../kubernetes/anonymous-auth.js'
-import { kubernetesNamePattern, locateBlock } from './balancers.js'
+import { kubernetesNamePattern, listProxiesOnHost, locateBlock } from './balancers.js'
 import { type Block, findBlocks, findLastBlock, readNumberSetting } from './blocks.js'
 import { createBlockEdits, findExceededLimits } from './edits.js'
 import { keepalivedReader } from './reader.js'
+
+const isPortOfApiProxy = (site: Site, { host }: SourceFile, port: string): boolean =>
+  listProxiesOnHost(site, host).some(({ listeners }) =>
+    listeners.some((listener) => listener.address === '*' && listener.port === Number(port)),
+  )
 
 /** The `virtual_server` blocks for the API. */
 export const listApiVirtualServers = (
@@ -30,7 +35,9 @@ export const listApiVirtualServers = (
       .filter(({ service, servers }) =>
         [service, ...servers].some(
           ({ words: [, , port = ''] }) =>
-            /^1?6443$/.test(port) || (port === '8443' && kubernetesNamePattern.test(file.text)),
+            /^1?6443$/.test(port) ||
+            (port === '8443' && kubernetesNamePattern.test(file.text)) ||
+            isPortOfApiProxy(site, file, port),
         ),
       ),
   )
@@ -125,6 +132,7 @@ const oneServer: Rule = {
   title: 'A virtual server forwards to one machine',
   explanation:
     'With one real_server, it does not help that the virtual IP moves: every holder forwards to the same machine.',
+  isAboutRedundancy: true,
   *check(site) {
     const services = listApiVirtualServers(site)
     for (const { service, servers, partial, isTemplate } of services) {

@@ -1,21 +1,11 @@
-// Doctor rules that compare keepalived's virtual IP with the haproxy or nginx on the same host, and
-// the rule for a load balancer without a standby.
+// Doctor rules that compare keepalived's virtual IP with the haproxy or nginx on the same host.
 
 import { parseAddress } from '../../base/ipv4.js'
 import type { DiscoveredHost } from '../../model/discovery.js'
 import type { Rule, Site } from '../analyzer.js'
 import { confirmFirst, createEdits } from '../correction.js'
-import type { Mistake } from '../finding.js'
-import { isLoopback } from '../formats/url.js'
-import { listApiProxies } from '../proxy/api-proxies.js'
 import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
-import {
-  type Balancer,
-  listApiBalancers,
-  listProxiesOnHost,
-  listVrrpBalancers,
-  locateBlock,
-} from './balancers.js'
+import { type Balancer, listApiBalancers } from './balancers.js'
 import { findLastBlock } from './blocks.js'
 
 /** Lets a proxy listen on the virtual IP too, also while another machine has it. */
@@ -205,94 +195,4 @@ const proxyLoop: Rule = {
   },
 }
 
-/** A file that doctor does not recognise as a configuration may still set up a virtual IP. */
-const mentionsVirtualIp = ({ discovery }: Site): boolean =>
-  discovery.hosts.some(
-    ({ live, files }) =>
-      !live && files.some(({ text }) => /keepalived|vrrp_instance|kube-vip|IPaddr2/i.test(text)),
-  )
-
-const listensOnNetwork = ({ listeners }: ApiProxy): boolean =>
-  listeners.some(({ address }) => address !== undefined && !isLoopback(address))
-
-const secondBalancerAdvice = [
-  '# Run the same proxy on a second machine, and keepalived with a virtual IP on both.',
-]
-
-/** In a repository, directories are not hosts, and one file may be deployed to several machines. */
-const checkRepository = (site: Site): Mistake[] =>
-  (mentionsVirtualIp(site) ? [] : listApiProxies(site))
-    .filter(({ proxy }) => !proxy.listeners.every(({ address }) => address && isLoopback(address)))
-    .slice(0, 1)
-    .map(({ file, proxy }) => ({
-      host: file.host,
-      at: proxy.at,
-      message: 'No file of this repository moves the address of the proxy to another machine.',
-      consequence:
-        'Unless something else does, the API is down for as long as the machine of the proxy is.',
-      correction: secondBalancerAdvice,
-    }))
-
-const oneBalancer: Rule = {
-  id: 'keepalived/one-balancer',
-  title: 'There is only one load balancer',
-  explanation:
-    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, a directory for each ' +
-    'of them, or a repository with a README, where it is a warning. It cannot see whether two balancers are virtual machines on one computer.',
-  *check(site) {
-    const isRepository = site.discovery.hosts.some(({ files }) =>
-      files.some(
-        ({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, '')),
-      ),
-    )
-    if (isRepository) return yield* checkRepository(site)
-
-    const hosts = site.discovery.hosts.filter(({ name }) => name !== '')
-    const { unreached = [], unexamined } = site.discovery
-    const mayHaveMore =
-      unreached.some(({ roles }) => roles.includes('balancer')) ||
-      unexamined.some(({ what }) => what === 'other load balancers')
-    if (hosts.length < 2 || mayHaveMore) return
-
-    for (const { name, instance, peers } of listApiBalancers(site)) {
-      if (
-        peers.length === 0 &&
-        instance.addresses.length > 0 &&
-        instance.peers.every((peer) => peer === instance.source)
-      ) {
-        yield {
-          ...locateBlock(instance.block),
-          message: `No other examined host has the virtual IP ${instance.addresses[0]} in its configuration.`,
-          consequence: `Unless another balancer exists, the API is down for as long as ${name} is.`,
-          correction: [
-            '# Give doctor the other balancers too, or add one with the same instance and a lower priority.',
-          ],
-        }
-      }
-    }
-
-    if (listVrrpBalancers(site).length > 0 || mentionsVirtualIp(site)) return
-
-    const [onlyBalancer, ...others] = hosts.flatMap((host) =>
-      listProxiesOnHost(site, host.name)
-        .filter(listensOnNetwork)
-        .slice(0, 1)
-        .map((proxy) => ({ host, proxy })),
-    )
-    if (!onlyBalancer || others.length > 0 || onlyBalancer.proxy.servers.length < 2) return
-
-    yield {
-      host: onlyBalancer.host.name,
-      at: onlyBalancer.proxy.at,
-      message: `${onlyBalancer.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
-      consequence: `If ${onlyBalancer.host.name} fails, the API is down until it is repaired.`,
-      outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({
-        fault,
-        span: 'until repaired',
-      })),
-      correction: secondBalancerAdvice,
-    }
-  },
-}
-
-export const proxyRules: readonly Rule[] = [notListening, nonlocalBind, proxyLoop, oneBalancer]
+export const proxyRules: readonly Rule[] = [notListening, nonlocalBind, proxyLoop]

@@ -1,12 +1,11 @@
 import type { Analyzer } from '../analyzer.js'
 import { componentRules } from './components.js'
 import { endpointRules } from './endpoint.js'
-import { kubeVipRules } from './kube-vip.js'
 import { isBareKubelet, kubernetesReader, listInvocations } from './reader.js'
 
 export const kubernetesAnalyzer: Analyzer = {
   ...kubernetesReader,
-  rules: [...componentRules, ...endpointRules, ...kubeVipRules],
+  rules: [...componentRules, ...endpointRules],
   gaps: (site) =>
     listInvocations(site)
       .filter(isBareKubelet)

@@ -1,107 +1,15 @@
-// Doctor rules for kubeadm configuration files and kubeconfigs, mainly for those that point at one
-// control plane instead of a shared endpoint.
+// Doctor rules for kubeadm configuration files and kubeconfigs.
 
 import { formatAddress, isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
-import { locateLine, type Rule } from '../analyzer.js'
+import type { Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import { locateSetting, unlessPlaceholder } from '../formats/setting.js'
 import { isLoopback, isPlainOnNetwork, parseLenientUrl } from '../formats/url.js'
-import { listApiProxies } from '../proxy/api-proxies.js'
-import {
-  controlPlaneLossOutages,
-  findAdvertisedAddresses,
-  isFromLiveHost,
-  listConfiguredVirtualIps,
-} from './addresses.js'
+import { controlPlaneLossOutages, findAdvertisedAddresses, isFromLiveHost } from './addresses.js'
 import { listDocumentsOfKind } from './reader.js'
 
-const endpointLine = 'controlPlaneEndpoint: ENDPOINT:6443'
-
-const endpointAdvice =
-  '# First set up a virtual IP or a balancer, and confirm that `nc -z ENDPOINT 6443` succeeds. A running cluster also needs new certificates and kubeconfigs.'
-
-const confirmEndpoint = (endpoint: string, otherwise: string): string =>
+export const confirmEndpoint = (endpoint: string, otherwise: string): string =>
   confirmFirst(`kubectl --server https://${endpoint} get --raw /readyz`, 'prints ok', otherwise)
-
-const noEndpoint: Rule = {
-  id: 'kubeadm/no-endpoint',
-  title: 'The address of the cluster is that of one machine',
-  explanation: `kubeadm writes controlPlaneEndpoint into certificates and into the kubeconfig of every node. Without it, it uses the address of
-the first control plane and refuses to add another one. Set a name from the first day, even with one control plane.`,
-  *check(site) {
-    const machineAddresses = findAdvertisedAddresses(site)
-    const virtualIps = listConfiguredVirtualIps(site)
-    const machineNames = [
-      ...['InitConfiguration', 'JoinConfiguration']
-        .flatMap((kind) => listDocumentsOfKind(site, kind))
-        .map(({ document }) => document.get('nodeRegistration', 'name').text),
-      ...listApiProxies(site).flatMap(({ proxy }) =>
-        proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [],
-      ),
-    ].flatMap((name) =>
-      name && !isLoopback(name) && !virtualIps.has(name) ? name.toLowerCase() : [],
-    )
-
-    for (const { file, document } of listDocumentsOfKind(site, 'ClusterConfiguration')) {
-      const endpoint = document.get('controlPlaneEndpoint')
-      const sharedFields = {
-        outages: controlPlaneLossOutages,
-        correction: [endpointAdvice, endpointLine],
-      }
-
-      // A file for an external etcd member, or only for listing images, creates no control plane.
-      const isForCluster = document.entries.some(([key]) =>
-        /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key),
-      )
-      const url = parseLenientUrl(unlessPlaceholder(endpoint.setting)?.value ?? '/')
-      const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
-      if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom) {
-        const hasEmptyKey = document.entries.some(([key]) => key === 'controlPlaneEndpoint')
-        yield {
-          ...locateLine(file, hasEmptyKey ? endpoint.line : document.get('kind').line),
-          message: 'The cluster has no controlPlaneEndpoint.',
-          consequence:
-            'No second control plane can join. If the only one fails, the API is down until it is back.',
-          ...sharedFields,
-          doubt: isForCluster
-            ? undefined
-            : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
-        }
-      } else if (url?.host && (machineAddresses.has(url.host) || machineNames.includes(url.host))) {
-        yield {
-          ...locateLine(file, endpoint.line),
-          message: `${url.host} is one control plane, not a shared address.`,
-          consequence:
-            'If that machine fails, every client of this address has no API until it is back, however many others run.',
-          ...sharedFields,
-        }
-      }
-    }
-  },
-}
-
-const joinsOneServer: Rule = {
-  id: 'kubeadm/joins-one-server',
-  title: 'Nodes join through one control plane',
-  explanation: `apiServerEndpoint should be the controlPlaneEndpoint of the cluster, so that a node can join while any control plane runs.`,
-  *check(site) {
-    const machineAddresses = findAdvertisedAddresses(site)
-    for (const { document } of listDocumentsOfKind(site, 'JoinConfiguration')) {
-      const setting = document.get('discovery', 'bootstrapToken', 'apiServerEndpoint').setting
-      if (!setting || !machineAddresses.has(parseLenientUrl(setting.value)?.host ?? '')) continue
-
-      yield {
-        ...locateSetting(setting),
-        message: `${setting.value} is one control plane.`,
-        consequence: 'While that machine is down, no node can join, not even its replacement.',
-        correction: [
-          confirmEndpoint('ENDPOINT:6443', 'no node can join'),
-          `apiServerEndpoint: ${listDocumentsOfKind(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
-        ],
-      }
-    }
-  },
-}
 
 const joinSecret: Rule = {
   id: 'kubeadm/join-secret',
@@ -269,11 +177,4 @@ instead. A server with http:// has no protection at all.`,
   },
 }
 
-export const endpointRules: readonly Rule[] = [
-  noEndpoint,
-  joinsOneServer,
-  joinSecret,
-  foreignDns,
-  oneServer,
-  unverified,
-]
+export const endpointRules: readonly Rule[] = [joinSecret, foreignDns, oneServer, unverified]

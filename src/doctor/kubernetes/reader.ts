@@ -153,7 +153,9 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
       ...containers.filter(({ program }) => componentPattern.test(program)),
       ...clusters.flatMap((cluster) => readKubeadmInvocations(file, cluster)),
     ],
-    kubeVips: containers.filter(({ program }) => program === 'kube-vip'),
+    kubeVips: containers.filter(
+      ({ program, environment }) => program === 'kube-vip' || environment.has('cp_enable'),
+    ),
     documents,
     ...(yaml.error && { syntaxError: yaml.error }),
   }

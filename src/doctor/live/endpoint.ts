@@ -88,6 +88,7 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
 
 export const oneLoadBalancer: Rule = {
   id: 'cluster/one-load-balancer',
+  isAboutRedundancy: true,
   title: 'The endpoint is the address of one load balancer',
   explanation: `The endpoint of the cluster is the primary address of a host with haproxy or nginx, and nothing moves it to another host. Several
 control planes do not help if the one machine in front of them fails.`,

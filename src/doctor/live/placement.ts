@@ -87,6 +87,7 @@ zones this is always so; it takes three. Doctor knows zones only from the label 
 
 export const tooFewControlPlanes: Rule = {
   id: 'cluster/too-few-control-planes',
+  isAboutRedundancy: true,
   title: 'The cluster does not survive the loss of one control plane',
   explanation: `The cluster has one API server, or fewer than three control planes with etcd on them. Pods keep running without the API,
 but nothing is scheduled, repaired or changed. quorate advise helps to decide whether that is acceptable.`,

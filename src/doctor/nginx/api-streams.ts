@@ -2,7 +2,7 @@
 // settings. A route is a `server` block together with the upstream that it forwards to.
 
 import { normaliseListenAddress, splitEndpoint } from '../proxy/endpoint.js'
-import { hasPlaceholder } from '../proxy/placeholder.js'
+import { mayBeSeveralServers } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
 import { type ApiProxy, type ProxyListener, toOptionsField } from '../proxy/summary.js'
 import {
@@ -79,7 +79,7 @@ const buildRoute = (
   // A single entry can stand for several servers, since nginx uses every address of a DNS name.
   const mayBeSeveral =
     servers.length === 1 &&
-    (hasPlaceholder(servers[0]?.address ?? '') || targets[0]?.values.includes('resolve'))
+    (mayBeSeveralServers(servers[0]) || targets[0]?.values.includes('resolve'))
 
   const summary: ApiProxy = {
     program: 'nginx',

@@ -50,7 +50,11 @@ const findReasonToOmit = (
   const { line } = step.at
   const isAsWritten =
     !file.origin || getSourceLines(file)[line - 1]?.trim() === target.lines[line - 1]?.trim()
-  if (file.origin?.conditional?.has(line) || (!isAsWritten && !step.verb.startsWith('Add'))) {
+  const isChanged =
+    file.origin?.conditional?.has(line) || (!isAsWritten && !step.verb.startsWith('Add'))
+
+  // The corrections of a file with `sourceLines` are already restated for its template.
+  if (isChanged && !file.origin?.sourceLines) {
     return 'a template or a shell changes its line'
   }
   if (target.steps.some((other) => contradicts(step, other))) {
@@ -94,7 +98,7 @@ const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
  * is included completely or not at all.
  */
 export const buildCorrectionPatch = (
-  { mistakes, fileAt, hide: redaction }: Analysis,
+  { mistakes, hide: redaction }: Analysis,
   cwd: string,
 ): Patch => {
   const targets = new Map<string, PatchTarget>()
@@ -112,15 +116,20 @@ export const buildCorrectionPatch = (
 
   /** Adds a correction to the patch, or returns the reason for leaving it out. */
   const addCorrection = ({
-    mistake: { host, at, correction, doubt },
+    mistake: { at, correction, doubt },
+    findFile,
   }: EvaluatedMistake): string | undefined => {
     const { steps, isAutomatic } = parseCorrection(correction, at?.file ?? '')
     if (correction[0]?.startsWith('# First')) return 'it begins with a test'
     if (!isAutomatic || doubt) return 'it needs your decision'
 
     const pendingSteps: [CorrectionStep, PatchTarget][] = []
-    for (const step of steps) {
-      const file = fileAt(host, step.at.file)
+    for (const {
+      at: { file: path, line },
+      ...edit
+    } of steps) {
+      const file = findFile(path)
+      const step = { ...edit, at: { file: file?.origin?.path ?? path, line } }
       const target = file && getTarget(file)
       const reason =
         file && target
@@ -135,12 +144,13 @@ export const buildCorrectionPatch = (
     return undefined
   }
 
-  const omitted: OmittedCorrection[] = []
+  const omitted = new Map<string, OmittedCorrection>()
   for (const entry of mistakes) {
     if (entry.isSilenced) continue
 
     const reason = addCorrection(entry)
-    if (reason) omitted.push({ rule: entry.finding.rule, at: entry.finding.at, reason })
+    const { rule, at } = entry.finding
+    if (reason) omitted.set(JSON.stringify([rule, at]), { rule, at, reason })
   }
 
   const changedTargets = [...targets].filter(([, { steps }]) => steps.length > 0)
@@ -158,5 +168,5 @@ export const buildCorrectionPatch = (
   const text = lines
     .map((line) => `${/^(---|\+\+\+) /.test(line) ? line : redaction.line(line)}\n`)
     .join('')
-  return { text, folder: escapeUnprintable(directory), left: omitted }
+  return { text, folder: escapeUnprintable(directory), left: [...omitted.values()] }
 }

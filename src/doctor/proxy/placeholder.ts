@@ -7,6 +7,17 @@ const placeholderPattern =
  */
 export const hasPlaceholder = (text: string): boolean => placeholderPattern.test(text)
 
+/** A variable of Jinja, Go, ERB, a shell or Terraform, or a placeholder for a person. */
+export const variablePattern = String.raw`["']?(?:\{\{[- (.]*|<%=[ @]*|[$#]\{?|<|__|@)(?<name>[A-Za-z][\w.-]*)`
+
+export const findVariableName = (text: string): string | undefined =>
+  new RegExp(variablePattern).exec(text)?.groups?.name
+
+/** A variable with a port after it is one address. Without one, it can be a whole list. */
+export const mayBeSeveralServers = (
+  server: { address: string; port: number | undefined } | undefined,
+): boolean => server !== undefined && hasPlaceholder(server.address) && server.port === undefined
+
 const brackets = [
   ['{{', '}}'],
   ['{%', '%}'],

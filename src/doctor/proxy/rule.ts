@@ -7,13 +7,12 @@ import type { Mistake, Position } from '../finding.js'
 /** Defines a proxy rule that checks each part of a file, such as a backend, separately. */
 export const defineRuleForEach = <Part extends { file: SourceFile }>(
   proxyName: string,
-  { id, title, explanation }: Omit<Rule, 'check'>,
+  { id, ...description }: Omit<Rule, 'check'>,
   listParts: (site: Site) => readonly Part[],
   check: (part: Part, site: Site) => Mistake | undefined,
 ): Rule => ({
   id: `${proxyName}/${id}`,
-  title,
-  explanation,
+  ...description,
   check: (site) =>
     listParts(site).flatMap((part) => {
       const mistake = check(part, site)

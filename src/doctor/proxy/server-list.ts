@@ -2,8 +2,14 @@
 // for haproxy and once for nginx.
 
 import { isIP } from 'node:net'
-import type { Rule, Site, SourceFile } from '../analyzer.js'
+import { isDeployed, type Rule, type Site, type SourceFile } from '../analyzer.js'
 import { confirmFirst, createEdits } from '../correction.js'
+import {
+  describeProvenOutage,
+  findInventoryMachine,
+  hasSeparateDatastore,
+  listControlPlanes,
+} from '../endpoint/inventory-roles.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import { hasPlaceholder } from './placeholder.js'
@@ -36,6 +42,16 @@ const defineProxyRule = (
     check(proxy, file, site),
   )
 
+const findDoubtAboutOneServer = (site: Site, { address }: ProxiedServer): string | undefined => {
+  if (findInventoryMachine(site, address)) return describeProvenOutage(site).doubt
+  if (!hasPlaceholder(address)) return undefined
+
+  const isNumbered = /first|primary|\D0?[01](?!\d)/i.test(address) && !address.includes('<')
+  return isNumbered
+    ? undefined
+    : 'The variable can stand for a shared address, or for each server in turn.'
+}
+
 const oneBackend = (kind: ProxyKind): Rule =>
   defineProxyRule(
     kind,
@@ -45,8 +61,9 @@ const oneBackend = (kind: ProxyKind): Rule =>
       explanation:
         'A proxy can only use the servers that it lists. With one, the API depends on that machine. List every control plane. If the ' +
         'address is itself a virtual IP or a load balancer, silence the finding.',
+      isAboutRedundancy: true,
     },
-    (proxy) => {
+    (proxy, _, site) => {
       const [server] = proxy.servers
       if (!server || !proxy.listsAllServers || listDistinctEndpoints(proxy).length > 1) {
         return undefined
@@ -60,6 +77,7 @@ const oneBackend = (kind: ProxyKind): Rule =>
         consequence: isLocal
           ? 'If the API server on this host fails, clients must reach another host by other means.'
           : `If ${server.address} fails, the API is down until it is repaired.`,
+        doubt: findDoubtAboutOneServer(site, server),
         outages: isLocal
           ? []
           : ['control-plane-power', 'apiserver-freeze'].map((fault) => ({
@@ -92,23 +110,34 @@ const twoBackends = (kind: ProxyKind): Rule =>
       title: 'The proxy has two API servers',
       explanation:
         'kubeadm runs an etcd member on each control plane by default. Two members both have to run, so two such control planes fail ' +
-        'twice as often as one. Two API servers are enough if etcd has three members on other machines.',
+        'twice as often as one. Two API servers are enough if etcd has three members on other machines. This is an error if an ' +
+        'inventory shows that it has not.',
+      isAboutRedundancy: true,
     },
-    (proxy) => {
+    (proxy, _, site) => {
       const lastServer = proxy.servers.at(-1)
       if (!lastServer || !proxy.listsAllServers || listDistinctEndpoints(proxy).length !== 2) {
         return undefined
       }
 
+      const isProven = listControlPlanes(site).length === 2 && !hasSeparateDatastore(site)
       return {
         at: lastServer.at,
+        ...(isProven && describeProvenOutage(site, 'control-plane-power')),
         message: `${proxy.backend} has two API servers.`,
-        consequence:
-          'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
-        correction: createEdits(lastServer).addAfter(
-          lastServer,
-          kind.serverLine('control-plane-3', `ADDRESS-3:${lastServer.port ?? 6443}`, lastServer),
-        ),
+        consequence: isProven
+          ? 'etcd runs on both, so the loss of either one stops the API until it is repaired.'
+          : 'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
+        correction: isProven
+          ? ['# Add a third control plane to the inventory, and to this list.']
+          : createEdits(lastServer).addAfter(
+              lastServer,
+              kind.serverLine(
+                'control-plane-3',
+                `ADDRESS-3:${lastServer.port ?? 6443}`,
+                lastServer,
+              ),
+            ),
       }
     },
   )
@@ -196,6 +225,24 @@ const listApiServerManifests = (site: Site): { host: string; text: string }[] =>
       .map(({ text }) => ({ host: name, text })),
   )
 
+/** The port on which an API server listens on all addresses of the proxy's own host. */
+const findLocalApiPort = (proxy: ApiProxy, file: SourceFile, site: Site): number | undefined => {
+  const manifest = listApiServerManifests(site).find(({ host }) => host === file.host)
+  if (manifest) {
+    const bindsAll = ['0.0.0.0', '::', undefined].includes(readFlag(manifest.text, 'bind-address'))
+    return bindsAll ? Number(readFlag(manifest.text, 'secure-port') ?? 6443) : undefined
+  }
+
+  // In a container, the proxy can have its own ports.
+  const containerPattern = /(docker|podman)[ _-](run|container|compose)/
+  if (!isDeployed(file) || site.outerFiles.some(({ text }) => containerPattern.test(text)))
+    return undefined
+
+  return proxy.servers.find(
+    ({ address }) => findInventoryMachine(site, address)?.name === file.host,
+  )?.port
+}
+
 const portTaken = (kind: ProxyKind): Rule =>
   defineProxyRule(
     kind,
@@ -206,19 +253,11 @@ const portTaken = (kind: ProxyKind): Rule =>
         'By default, an API server listens on port 6443 of all addresses. A proxy on the same host needs another port, such as 8443.',
     },
     (proxy, file, site) => {
-      const localManifest = listApiServerManifests(site).find(({ host }) => host === file.host)
-      if (
-        !localManifest ||
-        !['0.0.0.0', '::', undefined].includes(readFlag(localManifest.text, 'bind-address'))
-      ) {
-        return undefined
-      }
-
-      const port = Number(readFlag(localManifest.text, 'secure-port') ?? 6443)
+      const port = findLocalApiPort(proxy, file, site)
       const listener = proxy.listeners.find(
         (candidate) => candidate.port === port && candidate.address === '*',
       )
-      if (!listener) return undefined
+      if (!listener || port === undefined) return undefined
 
       return {
         at: listener.at,

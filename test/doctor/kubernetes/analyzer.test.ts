@@ -18,12 +18,17 @@ const [api, kubeadm, kubeconfig, kubelet, vip] = [
 const lastFlag = '--allow-privileged=true'
 
 describe('one file', () => {
+  const openQuestions = {
+    'kubeadm.yaml': [{ reason: 'no file shows whether several machines serve 10.0.0.100' }],
+    'kube-vip.yaml': [{ what: 'control planes' }],
+  }
+
   it.each([api(), kubeadm(), kubeconfig(), kubelet(), vip()])(
     '$path is inspected and has no finding',
     (input) => {
       expect(diagnose([input])).toMatchObject({
         findings: [],
-        unexamined: [],
+        unexamined: openQuestions[input.path] ?? [],
         examined: [{ file: input.path }],
       })
     },

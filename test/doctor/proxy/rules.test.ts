@@ -200,12 +200,12 @@ describe('incomplete files', () => {
     expect(summarizeProxyFindings(listProxyFindings(text))).toBe('idle-tiny:12!')
   })
 
-  it('leaves the prose of a page alone', () =>
+  it('finds a configuration between the prose of a page', () =>
     expect(
       diagnose({
-        'README.md': `# Setup\n\nWrite this:\n\n${validProxyConfigs.haproxy.replace('1h', '1s')}`,
+        'README.md': `# Setup\n\nWrite this:\n\n${validProxyConfigs.haproxy.replace('1h', '1s')}Then restart it.\n`,
       }).findings,
-    ).toEqual([]))
+    ).toMatchObject([{ rule: 'haproxy/idle-tiny', at: { line: 11 } }]))
 })
 
 describe('hosts', () => {

@@ -1,0 +1,172 @@
+// Reads the Ansible content among doctor's files. Each inventory becomes a cluster, whose hosts
+// have the files that the playbooks would give them.
+
+import { posix } from 'node:path'
+import { runInNewContext } from 'node:vm'
+import { describeError } from '../../base/describe-error.js'
+import type { InventorySummary, SourceFile } from '../analyzer.js'
+import { getSourceLines } from '../formats/setting.js'
+import { Renderer } from '../jinja/render.js'
+import { findUnknownName } from '../jinja/values.js'
+import { InputLimitError, limits } from '../limits.js'
+import { Deployment, relevantPattern, renderTemplateFile, toRenderedFile } from './deployment.js'
+import { Inventory } from './inventory.js'
+import { PlaybookWalker } from './playbook.js'
+import { findProjects, type Project } from './projects.js'
+import { findRoleDirectory, Repository } from './repository.js'
+import { emptyScope, Variables } from './variables.js'
+
+export interface AnsibleCluster {
+  /** Undefined for playbooks without a static inventory. */
+  inventory: InventorySummary | undefined
+  files: SourceFile[]
+}
+
+export interface AnsibleContent {
+  clusters: AnsibleCluster[]
+  /** The given files, without the templates, files and tasks that the clusters have. */
+  otherFiles: SourceFile[]
+  /** Those that every host skips. */
+  disabledFiles: SourceFile[]
+  /** The paths of the inventories, playbooks, tasks and variables that were read. */
+  readPaths: Set<string>
+  unexamined: { what: string; reason: string }[]
+}
+
+/**
+ * Returns a function that runs work within one shared time limit, and lists the work that fails.
+ * Only a timeout of `vm` can interrupt a regular expression from a template.
+ */
+const createGuard = ({ skipped }: Repository) => {
+  const deadlineMs = performance.now() + limits.ansibleMs
+
+  return <Result>(name: string, work: () => Result): Result | undefined => {
+    const timeout = Math.max(1, Math.ceil(deadlineMs - performance.now()))
+    try {
+      return runInNewContext('work()', { work }, { timeout })
+    } catch (error) {
+      if (error instanceof InputLimitError) {
+        skipped.set(name, error.message)
+      } else if ((error as { code?: string }).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') {
+        skipped.set(name, `reading the repository takes more than ${limits.ansibleMs / 1000} s`)
+      } else {
+        skipped.set(name, `quorate failed to read it: ${describeError(error)}`)
+      }
+
+      return undefined
+    }
+  }
+}
+
+const addressVariables = ['ansible_host', 'ip', 'access_ip', 'node_ip', 'private_ip', 'internal_ip']
+
+const summarise = (
+  { inventory, isSample }: Project,
+  repository: Repository,
+  renderer: Renderer,
+): InventorySummary | undefined => {
+  const [path] = inventory.paths
+  if (!path) return undefined
+
+  const variables = new Variables(repository, inventory, renderer, path)
+  const machines = [...inventory.hosts].map(([name, { at }]) => {
+    const lookUp = variables.createLookUp(variables.getHost(name), emptyScope)
+    const addresses = addressVariables
+      .map(lookUp)
+      .filter((value): value is string => typeof value === 'string' && !findUnknownName(value))
+
+    return { name, at, addresses, groups: inventory.listGroups(name) }
+  })
+
+  return { path, isSample, machines }
+}
+
+const deploy = (project: Project, repository: Repository) => {
+  const renderer = new Renderer()
+  const deployment = new Deployment(repository, project.inventory, renderer)
+  for (const playbook of project.playbooks) {
+    new PlaybookWalker(repository, project.inventory, renderer, playbook, deployment).walk()
+  }
+
+  return { deployment, inventory: summarise(project, repository, renderer) }
+}
+
+/** A template that no play reaches has the variables of its role, and those of the group `all`. */
+const renderUnreached = (file: SourceFile, repository: Repository): SourceFile => {
+  const role = findRoleDirectory(file.path) ?? posix.dirname(file.path)
+  const scope = {
+    ...emptyScope,
+    defaults: repository.readVariables(role, 'defaults/main'),
+    variables: repository.readVariables(role, 'vars/main'),
+  }
+
+  const renderer = new Renderer()
+  const variables = new Variables(repository, new Inventory([]), renderer, file.path)
+  const host = variables.getStandIn([])
+  const layers = [...scope.defaults, ...scope.variables, ...host.inventoryVariables]
+  if (layers.every(({ size }) => size === 0)) return file
+
+  const lookUp = variables.createLookUp(host, scope)
+  const rendered = renderTemplateFile(file, repository, renderer, lookUp)
+  return rendered ? toRenderedFile(file, rendered) : file
+}
+
+/** Empties the lines that are examined in their rendered form. */
+const withoutUsedLines = (file: SourceFile, deployments: readonly Deployment[]): SourceFile => {
+  const used = deployments.flatMap(({ usedLines }) => usedLines.get(file.path) ?? [])
+  if (used.length === 0) return file
+
+  const lines = getSourceLines(file).map((text, index) =>
+    used.some((numbers) => numbers.has(index + 1)) ? '' : text,
+  )
+  return { ...file, text: lines.join('\n'), origin: { path: file.path, text: file.text, line: 1 } }
+}
+
+export const readAnsible = (files: readonly SourceFile[]): AnsibleContent => {
+  const repository = new Repository(files)
+  const guard = createGuard(repository)
+  const projects = guard('playbooks and inventories', () => findProjects(repository)) ?? []
+
+  const results = projects.flatMap((project) => {
+    const name = project.inventory.paths[0] ?? 'playbooks'
+    return guard(name, () => deploy(project, repository)) ?? []
+  })
+  const deployments = results.map(({ deployment }) => deployment)
+
+  const unused = files.filter(
+    ({ path }) => !deployments.some(({ usedPaths }) => usedPaths.has(path)),
+  )
+
+  // Without an inventory, a skipped task only shows a default.
+  const isDisabled = ({ path }: SourceFile): boolean =>
+    results.some(({ inventory, deployment }) => inventory && deployment.skippedPaths.has(path))
+
+  const prepare = (file: SourceFile): SourceFile =>
+    /\.j2$|(^|\/)templates\//.test(file.path) && relevantPattern.test(file.path + file.text)
+      ? (guard(file.path, () => renderUnreached(file, repository)) ?? file)
+      : withoutUsedLines(file, deployments)
+  const otherFiles = unused.filter((file) => !isDisabled(file)).map(prepare)
+
+  // What a known host gets need not be examined for an unknown one too.
+  const placedPaths = new Set(
+    deployments.flatMap((deployment) =>
+      deployment.files.flatMap(({ host, path }) => (host ? path : [])),
+    ),
+  )
+  const isNeeded = ({ host, path }: SourceFile): boolean =>
+    host !== undefined || !placedPaths.has(path)
+
+  return {
+    clusters: results.map(({ inventory, deployment }) => ({
+      inventory,
+      files: deployment.files.filter(isNeeded),
+    })),
+    otherFiles,
+    disabledFiles: unused.filter(isDisabled),
+    readPaths: new Set([
+      ...repository.readPaths,
+      ...projects.flatMap(({ inventory }) => inventory.paths),
+    ]),
+    unexamined: [...repository.skipped].map(([what, reason]) => ({ what, reason })),
+  }
+}
