@@ -34,7 +34,7 @@ export const mergeCorrections = (findings: readonly Finding[]): string[][] => {
   const mergedSteps: CorrectionStep[] = []
   const separate = new Map<string, string[]>()
 
-  for (const { rule, correction, doubt } of findings) {
+  for (const { rule, host, correction, doubt } of findings) {
     const edits = correction.filter((line) => !isConfirmation(line))
     const { steps, isAutomatic } = parseCorrection(edits, '')
     const fits = steps.every(
@@ -47,7 +47,10 @@ export const mergeCorrections = (findings: readonly Finding[]): string[][] => {
         ...steps.filter((step) => !mergedSteps.some((other) => isSameStep(step, other))),
       )
     } else if (correction.length > 0) {
-      const title = findings.length > 1 ? [`# For ${rule}:`] : []
+      const others = findings.filter((other) => other.correction.join() !== correction.join())
+      const differsByHost = others.some((other) => other.rule === rule && other.host !== host)
+      const title =
+        others.length > 0 ? [`# For ${rule}${differsByHost && host ? ` on ${host}` : ''}:`] : []
       separate.set(correction.join('\n'), [...title, ...correction])
     }
   }

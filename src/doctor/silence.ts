@@ -18,7 +18,8 @@ export const parseIgnoreComments = (text: string): string[] =>
   )
 
 /**
- * Whether an `--ignore` pattern silences a finding. The pattern can end with `@HOST` or `@FILE`.
+ * Whether an `--ignore` pattern silences a finding. The pattern can end with `@HOST`, `@FILE` or
+ * `@DIRECTORY`.
  */
 export const matchesIgnorePattern = (
   pattern: string,
@@ -28,6 +29,6 @@ export const matchesIgnorePattern = (
   const hostOrFile = rest.join('@')
   return (
     matchesRule(name, rule) &&
-    (hostOrFile === '' || hostOrFile === host || `/${at?.file}`.endsWith(`/${hostOrFile}`))
+    (hostOrFile === '' || hostOrFile === host || `/${at?.file}/`.includes(`/${hostOrFile}/`))
   )
 }

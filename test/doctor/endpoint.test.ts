@@ -151,3 +151,23 @@ it.each([
 
   expect(listFindings({ 'nginx.conf': text })).toEqual(expected)
 })
+
+it('tells servers apart whose placeholders have spaces', () => {
+  const text = sample('haproxy/haproxy.cfg').text.replace(/192\.0\.2\.(\d)/g, '<IP of node $1>')
+
+  expect(listFindings({ 'haproxy.cfg': text })).toEqual([])
+})
+
+it('finds a kube-vip that has the address of the endpoint only for Services', () => {
+  const script = `kube-vip manifest pod --address $VIP --services\n${init('$VIP:6443').command}`
+
+  expect(listFindings({ 'a.sh': script })).toEqual(['warning kube-vip/services-only a.sh:1'])
+})
+
+it('doubts one backend that is the endpoint of the cluster', () => {
+  const { text } = sample('nginx/nginx.conf', /192.0.2.1:.*3:6443/s, 'api.example:6443')
+
+  expect(listFindings({ 'nginx.conf': text, 'init.sh': init('api.example').command })).toEqual([
+    'warning nginx/one-backend nginx.conf:4',
+  ])
+})

@@ -83,7 +83,7 @@ export const renderDiagnosis = (
 ): string =>
   [
     ...renderUnexamined(diagnosis, true, palette, showAll),
-    ...renderFindings(diagnosis.findings, palette, columns, showAll),
+    ...renderFindings(diagnosis, palette, columns, showAll),
     ...(diagnosis.impact ? renderImpact(diagnosis.impact, palette, columns, showAll) : []),
     ...renderUnexamined(diagnosis, false, palette, showAll),
     ...renderSummary(diagnosis, palette, columns),

@@ -2,6 +2,7 @@
 // block of corrections for each file.
 
 import { groupBy } from '../../base/group-by.js'
+import type { Diagnosis } from '../../doctor/diagnose.js'
 import type { Finding } from '../../doctor/finding.js'
 import { mergeCorrections } from '../../doctor/merge-corrections.js'
 import { formatSourceName } from '../../doctor/site.js'
@@ -110,10 +111,13 @@ const renderCorrection = (
 /** Files with the same corrections, as on two balancers, share a block. */
 const renderBlocks = (
   findings: readonly Finding[],
+  sharesFiles: boolean,
   palette: Palette,
   columns: number,
 ): string[] => {
-  const byFile = groupBy(findings, ({ host, at }) => JSON.stringify([host, at?.file]))
+  const byFile = groupBy(findings, ({ host, at }) =>
+    JSON.stringify([sharesFiles ? '' : host, at?.file]),
+  )
   const blocks = [...byFile.values()].map((group) => ({
     group,
     paragraphs: mergeCorrections(group),
@@ -139,22 +143,25 @@ const renderBlocks = (
 
 /** With `isVerbose`, each finding has its source line and its own correction. */
 export const renderFindings = (
-  findings: readonly Finding[],
+  { findings, examined }: Diagnosis,
   palette: Palette,
   columns: number,
   isVerbose: boolean,
 ): string[] => {
+  // The hosts of an inventory share a template. Live hosts each have their own file at a path.
+  const sharesFiles = examined.some(({ programs }) => programs.includes('ansible'))
   const groups = groupFindings(findings)
+
   if (isVerbose || groups.length === 0) {
     return groups.flatMap((group) => [
       ...renderEntry(group, palette, columns, true),
-      ...renderBlocks(group, palette, columns),
+      ...renderBlocks(group, sharesFiles, palette, columns),
     ])
   }
 
   return [
     ...groups.flatMap((group) => renderEntry(group, palette, columns, false)),
     '',
-    ...renderBlocks(findings, palette, columns),
+    ...renderBlocks(findings, sharesFiles, palette, columns),
   ]
 }

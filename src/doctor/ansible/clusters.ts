@@ -58,7 +58,16 @@ const createGuard = ({ skipped }: Repository) => {
   }
 }
 
-const addressVariables = ['ansible_host', 'ip', 'access_ip', 'node_ip', 'private_ip', 'internal_ip']
+const addressVariables = [
+  'ansible_host',
+  'ip',
+  'ipv4',
+  'ip_address',
+  'access_ip',
+  'node_ip',
+  'private_ip',
+  'internal_ip',
+]
 
 const summarise = (
   { inventory, isSample }: Project,

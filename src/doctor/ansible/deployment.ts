@@ -113,7 +113,7 @@ export class Deployment implements TaskVisitor {
     if (args.get('state') === 'absent' || args.get('remote_src')) return
 
     if (module === 'script' || !inlineName) this.addSourceFile(run, destination)
-    else this.addInlineText(run, inlineName, destination)
+    else this.addInlineText(this.followVariable(run, inlineName), inlineName, destination)
   }
 
   private resolveText(value: Value, { lookUp }: TaskRun): string {
@@ -201,6 +201,23 @@ export class Deployment implements TaskVisitor {
     const toFileLine = (line: number): number => range.first + (range.keepsLines ? line - 1 : 0)
 
     return rendered && { ...rendered, sourceLines: rendered.sourceLines.map(toFileLine) }
+  }
+
+  /** If an argument only names a variable with a block of text, findings belong in that block. */
+  private followVariable(run: TaskRun, name: string): TaskRun {
+    const argument = run.task.args.get(name)
+    const variable = /^\{\{ *(\w+) *\}\}\s*$/.exec(String(argument))?.[1]
+    if (!variable) return run
+
+    const value = this.resolveText(argument, run).trim()
+    const block = this.repository
+      .findLiteralBlocks(variable)
+      .find(({ text }) => this.resolveText(text, run).trim() === value)
+    if (!block) return run
+
+    const { file, text, range } = block
+    const args = new Map([[name, text]])
+    return { ...run, task: { ...run.task, file, args, locateArgument: () => range } }
   }
 
   private addInlineText(run: TaskRun, name: string, destination: string): void {

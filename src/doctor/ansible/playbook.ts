@@ -37,8 +37,6 @@ interface Context extends Scope {
   trail: string[]
 }
 
-const missingReason = 'it is not among the given files'
-
 const toMapping = (fields: Record<string, Value>): Mapping => new Map(Object.entries(fields))
 
 /** Reads `- role: a` and `- a` alike. */
@@ -73,6 +71,14 @@ export class PlaybookWalker {
     return withPlaceholders(asList(this.renderer.resolve(value, lookUp)).map(toText).join())
   }
 
+  /** `written` is the name in the playbook, and `resolved` what it yields. */
+  private skip(kind: string, written: Value, resolved: string): void {
+    const { skipped } = this.repository
+    if (resolved.includes('{{'))
+      skipped.set(`${kind} ${written}`, 'only a run shows which is meant')
+    else skipped.set(`${kind} ${resolved}`, 'it is not among the given files')
+  }
+
   /** Adds the `vars` and `when` of a play, role, block or task. */
   private enter(context: Context, definition: Mapping): Context {
     return {
@@ -97,7 +103,7 @@ export class PlaybookWalker {
       const name = this.resolveText(findImportedName(play), context)
       const imported = this.repository.find(name, [directory])
       if (imported) this.walkPlaybook(imported, context)
-      else if (name) this.repository.skipped.set(`playbook ${name}`, missingReason)
+      else if (name) this.skip('playbook', findImportedName(play), name)
       else this.walkPlay(file, play, this.selectHosts(play, context))
     }
   }
@@ -124,7 +130,7 @@ export class PlaybookWalker {
     const path = this.resolveText(name, context)
     const searched = directories.flatMap((directory) => [posix.join(directory, 'vars'), directory])
     const file = this.repository.find(path, searched)
-    if (!file) this.repository.skipped.set(`variables ${path}`, missingReason)
+    if (!file) this.skip('variables', name, path)
 
     return asMapping(file && this.repository.readYaml(file))
   }
@@ -152,7 +158,7 @@ export class PlaybookWalker {
   private findRole(reference: Mapping, context: Context): string | undefined {
     const name = this.resolveText(reference.get('role') ?? reference.get('name'), context)
     const directory = this.repository.findRole(name, context.playbook)
-    if (!directory) this.repository.skipped.set(`role ${name}`, missingReason)
+    if (!directory) this.skip('role', name, name)
 
     return directory && !context.trail.includes(directory) ? directory : undefined
   }
@@ -253,12 +259,14 @@ export class PlaybookWalker {
         continue
       }
 
-      const file = this.repository.find(this.resolveText(name, context), [
+      const path = this.resolveText(name, context)
+      const file = this.repository.find(path, [
         posix.dirname(task.file.path),
         ...context.roles.map((role) => posix.join(role, 'tasks')),
         posix.dirname(context.playbook),
       ])
       if (file) this.walkTaskFile(file, context)
+      else this.skip('tasks', name, path)
     }
   }
 

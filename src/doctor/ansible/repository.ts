@@ -6,7 +6,7 @@ import type { SourceFile } from '../analyzer.js'
 import { listParentDirectories } from '../find-files.js'
 import type { Mapping, Value } from '../jinja/values.js'
 import { InputLimitError } from '../limits.js'
-import { asMapping, parseAnsibleYaml } from './yaml.js'
+import { asList, asMapping, findLineRange, type LineRange, parseAnsibleYaml } from './yaml.js'
 
 const yamlExtensions = ['', '.yml', '.yaml', '.json']
 
@@ -82,6 +82,18 @@ export class Repository {
 
   readVariables(...segments: string[]): Mapping[] {
     return this.findYamlFiles(...segments).map((file) => asMapping(this.readYaml(file)))
+  }
+
+  /** The blocks of text that plays and files of variables assign to a variable. */
+  findLiteralBlocks(variable: string): { file: SourceFile; text: Value; range: LineRange }[] {
+    return [...this.documents].flatMap(([file, document]) => {
+      const scopes = [document, ...asList(document).map((play) => asMapping(play).get('vars'))]
+
+      return scopes.map(asMapping).flatMap((variables) => {
+        const range = findLineRange(variables, variable)
+        return range?.keepsLines ? { file, text: variables.get(variable), range } : []
+      })
+    })
   }
 
   private parse({ path, text }: SourceFile): Value {

@@ -5,7 +5,7 @@ import { isLoopback } from '../formats/url.js'
 import { listApiProxies } from '../proxy/api-proxies.js'
 import { formatSourceLine, type Unexamined } from '../site.js'
 import { listControlPlanes } from './inventory-roles.js'
-import { listKubeVips } from './kube-vips.js'
+import { listAllKubeVips, listKubeVips } from './kube-vips.js'
 import { findSingleMachine, isVirtualIp, resolveHost } from './machines.js'
 import { listReferences, type Reference } from './references.js'
 
@@ -17,9 +17,10 @@ const isUnderstood = (site: Site, { host }: Reference): boolean =>
 
 /** The files with a command or a value that the rules have evaluated. */
 export const listFollowedFiles = (site: Site): SourceFile[] =>
-  [...listReferences(site).filter((entry) => isUnderstood(site, entry)), ...listKubeVips(site)].map(
-    ({ file }) => file,
-  )
+  [
+    ...listReferences(site).filter((entry) => isUnderstood(site, entry)),
+    ...listAllKubeVips(site),
+  ].map(({ file }) => file)
 
 const describeOpenReference = ({ kind, host, file, line }: Reference): Unexamined => {
   const variable = /<([^<>]+)>/.exec(host)?.[1]

@@ -6,7 +6,9 @@ import { formatOutageSpan, seriousOutageMs } from '../finding.js'
 import { replaceLine, replaceSettingValue } from '../formats/set-flags.js'
 import { locateSetting } from '../formats/setting.js'
 import { listControlPlanes } from './inventory-roles.js'
-import { isEnabled, type KubeVip, listKubeVips } from './kube-vips.js'
+import { isEnabled, type KubeVip, listAllKubeVips, listKubeVips } from './kube-vips.js'
+import { resolveHost } from './machines.js'
+import { listReferencesOfKind } from './references.js'
 
 const listControlPlaneKubeVips = (site: Site): KubeVip[] =>
   listKubeVips(site).filter((vip) => isEnabled(vip, 'cp_enable'))
@@ -106,4 +108,29 @@ inventory.`,
   },
 }
 
-export const kubeVipRules: readonly Rule[] = [slowLease, oneHost, alwaysPulls]
+const servicesOnly: Rule = {
+  id: 'kube-vip/services-only',
+  title: 'kube-vip does not announce the address of the API',
+  explanation: `kube-vip uses its own address only with cp_enable, or the flag --controlplane. Without that, it serves only Services.`,
+  *check(site) {
+    const endpoints = listReferencesOfKind(site, 'endpoint')
+      .map(({ host }) => resolveHost(site, host))
+      .filter((address) => !listKubeVips(site).some((vip) => vip.address === address))
+
+    for (const vip of listAllKubeVips(site)) {
+      if (!isEnabled(vip, 'svc_enable') || !endpoints.includes(vip.address ?? '')) continue
+
+      yield {
+        ...locateSetting(vip.environment.get('cp_enable') ?? vip),
+        message: `The endpoint is ${vip.address}, but this kube-vip serves only Services.`,
+        consequence: 'Unless something else holds that address, nothing responds there.',
+        correction: [
+          '# First confirm that nothing else holds the address, such as keepalived. Then add:',
+          vip.spec ? '- { name: cp_enable, value: "true" }' : '--controlplane',
+        ],
+      }
+    }
+  },
+}
+
+export const kubeVipRules: readonly Rule[] = [servicesOnly, slowLease, oneHost, alwaysPulls]

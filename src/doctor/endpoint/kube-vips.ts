@@ -1,4 +1,4 @@
-// Lists each kube-vip for the control plane, from its manifest or from the command that writes one.
+// Lists each kube-vip, from its manifest or from the command that writes one.
 
 import { memoizeWeakly } from '../../base/memoize.js'
 import type { Site, SourceFile } from '../analyzer.js'
@@ -19,6 +19,7 @@ export interface KubeVip {
 
 const variablesBySwitch = {
   controlplane: 'cp_enable',
+  services: 'svc_enable',
   arp: 'vip_arp',
   leaderElection: 'vip_leaderelection',
 }
@@ -61,18 +62,19 @@ const readCommand = (site: Site, { value, file, line }: Setting): KubeVip => {
 export const isEnabled = ({ environment }: KubeVip, name: string): boolean =>
   parseGoBoolean(environment.get(name)?.value) === true
 
-/** Includes those for which an unknown variable decides whether they serve the control plane. */
-export const listKubeVips = memoizeWeakly((site: Site): KubeVip[] => {
+export const listAllKubeVips = memoizeWeakly((site: Site): KubeVip[] => {
   const manifests = site.read(kubernetesReader).flatMap(({ config }) => config.kubeVips)
   const commands = findCommands(site, /\bmanifest +(pod|daemonset)\b/)
 
-  return [...manifests, ...commands.map((command) => readCommand(site, command))]
-    .filter(
-      (vip) =>
-        isEnabled(vip, 'cp_enable') || isPlaceholder(vip.environment.get('cp_enable')?.value ?? ''),
-    )
-    .map((vip) => {
-      const setting = vip.environment.get('address') ?? vip.environment.get('vip_address')
-      return { ...vip, address: setting && readAddress(site, setting).host }
-    })
+  return [...manifests, ...commands.map((command) => readCommand(site, command))].map((vip) => {
+    const setting = vip.environment.get('address') ?? vip.environment.get('vip_address')
+    return { ...vip, address: setting && readAddress(site, setting).host }
+  })
 })
+
+/** Those for the control plane, also if an unknown variable decides that. */
+export const listKubeVips = (site: Site): KubeVip[] =>
+  listAllKubeVips(site).filter(
+    (vip) =>
+      isEnabled(vip, 'cp_enable') || isPlaceholder(vip.environment.get('cp_enable')?.value ?? ''),
+  )

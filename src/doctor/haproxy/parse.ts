@@ -127,6 +127,14 @@ class Parser {
     const opensSection = proxySections.has(keyword) || otherSections.has(keyword)
     const isInOtherBranch = this.branches.current !== this.sectionBranch
     if (isInOtherBranch && typeof this.current === 'object' && !opensSection) {
+      // A conditional timeout is an unknown value, which leaves the other settings certain.
+      const [currentKeyword, timeoutName] = renamedKeywords.get(keyword) ?? line.words
+      if (currentKeyword === 'timeout' && timeoutName) {
+        const words = ['timeout', timeoutName, `{{ ${this.branches.variable} }}`]
+        this.readProxy({ ...line, words, raw: words }, this.current, true)
+        return
+      }
+
       if (keyword === 'server') {
         this.current.repeats = true
       } else if (!irrelevantLinePattern.test(line.words.join(' '))) {

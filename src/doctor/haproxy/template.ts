@@ -6,6 +6,8 @@ export class TemplateBranches {
   /** For each open block, the number of its branch, or 0 for a loop. */
   private readonly openBlocks: number[] = []
   private count = 0
+  /** The variable that the last condition begins with. */
+  variable = 'condition'
 
   get depth(): number {
     return this.openBlocks.length
@@ -18,6 +20,8 @@ export class TemplateBranches {
 
   /** Reads the statements of a line. Returns false if it has no condition or loop. */
   read(text: string): boolean {
+    this.variable = /if +(?:not +)?[(.@]?([A-Za-z_][\w.-]*)/.exec(text)?.[1] ?? this.variable
+
     const keywords = [...text.matchAll(statementPattern)].map(([, keyword = 'for']) => keyword)
     for (const keyword of keywords) {
       // `end` closes a block. `else`, `elif` and `elsif` close one branch and open the next.

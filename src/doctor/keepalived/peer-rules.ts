@@ -1,7 +1,8 @@
 // Doctor rules for VRRP split brain: settings with which load balancers reject or miss each other's
 // advertisements, so that several of them hold the virtual IP.
 
-import type { Rule } from '../analyzer.js'
+import type { Rule, Site } from '../analyzer.js'
+import { findInventoryMachine } from '../endpoint/inventory-roles.js'
 import type { Mistake } from '../finding.js'
 import {
   type Balancer,
@@ -166,6 +167,10 @@ const peerMismatch: Rule = {
   },
 }
 
+const isOwnAddress = (site: Site, balancer: Balancer, address: string): boolean =>
+  listMachineAddresses(balancer).includes(address) ||
+  (balancer.peers.length > 0 && findInventoryMachine(site, address)?.name === balancer.name)
+
 const unicastPeers: Rule = {
   id: 'keepalived/unicast-peers',
   title: 'Adverts do not reach another balancer',
@@ -218,7 +223,7 @@ const unicastPeers: Rule = {
         }
       } else if (
         listedAddresses.length > 0 &&
-        listedAddresses.every((address) => listMachineAddresses(balancer).includes(address))
+        listedAddresses.every((address) => isOwnAddress(site, balancer, address))
       ) {
         yield {
           ...locateBlock(listBlockEntries(block.children, 'unicast_peer')[0] ?? block),

@@ -31,6 +31,9 @@ const brackets = [
  * Undefined if none starts there.
  */
 export const findPlaceholderEnd = (text: string, start: number): number | undefined => {
+  const marker = /^<[A-Za-z][\w .-]{0,58}>/.exec(text.slice(start, start + 62))?.[0]
+  if (marker) return start + marker.length
+
   const close = brackets.find(([open]) => text.startsWith(open, start))?.[1]
   if (close === undefined) return undefined
 

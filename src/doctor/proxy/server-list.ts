@@ -10,6 +10,7 @@ import {
   hasSeparateDatastore,
   listControlPlanes,
 } from '../endpoint/inventory-roles.js'
+import { listReferencesOfKind } from '../endpoint/references.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import { hasPlaceholder } from './placeholder.js'
@@ -44,6 +45,9 @@ const defineProxyRule = (
 
 const findDoubtAboutOneServer = (site: Site, { address }: ProxiedServer): string | undefined => {
   if (findInventoryMachine(site, address)) return describeProvenOutage(site).doubt
+  if (listReferencesOfKind(site, 'endpoint').some(({ host }) => host === address)) {
+    return 'It is the endpoint of the cluster, which several machines can serve.'
+  }
   if (!hasPlaceholder(address)) return undefined
 
   const isNumbered = /first|primary|\D0?[01](?!\d)/i.test(address) && !address.includes('<')

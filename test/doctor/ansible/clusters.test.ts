@@ -152,6 +152,41 @@ describe('a task', () => {
   })
 })
 
+it('reports a text from a variable once, in that variable', () => {
+  const tasks = [{ copy: { dest: '/etc/haproxy/haproxy.cfg', content: '{{ text }}' } }]
+  const changes = { 'roles/front/tasks/main.yml': tasks, [haproxyPath]: undefined }
+
+  expect(listFindings(withVariables({ text: haproxy, idle: '9s' }, changes))).toEqual([
+    'error haproxy/idle-tiny balancers.yml:8',
+  ])
+})
+
+it('knows the host whose only unicast peer is its own address', () => {
+  const template = keepalived.replace('nopreempt', 'nopreempt\n  unicast_peer { 192.0.2.12 }')
+
+  expect(diagnoseRepository(repository({ [keepalivedPath]: template })).findings).toMatchObject([
+    { rule: 'keepalived/unicast-peers', host: 'lb-2' },
+  ])
+})
+
+it('evaluates a backend although a fact decides a timeout', () => {
+  const template = haproxy.replace(
+    '  timeout server 1h',
+    '{% if old %}\n  srvtimeout 1\n{% endif %}',
+  )
+  const files = withVariables({ hello: true }, { [haproxyPath]: template })
+
+  expect(listFindings(files)).toEqual(['error haproxy/check-overridden proxy.j2:19'])
+  expect(listUnexamined(files)).toEqual([`${haproxyPath}:9: the value of old is unknown`])
+})
+
+it('prints one block of corrections for a template whose hosts differ', async () => {
+  const files = withVariables({ idle: '9s' }, { 'inventory/host_vars/lb-2': { hello: true } })
+  const { out } = await doctor(createDirectory(files), '.')
+
+  expect(out.match(/^fix .*/gm)).toEqual([`fix ${haproxyPath} (lb-1, lb-2)`])
+})
+
 describe('a patch', () => {
   it('edits a template once for all hosts', async () => {
     const files = repository({
@@ -277,4 +312,17 @@ describe('a template', () => {
     const files = repository({ [checkPath]: `{{ '${'a'.repeat(60)}!' is match('(a+)+$') }}` })
     expect(listUnexamined(files).join()).toContain('takes more than 1 s')
   })
+})
+
+it.each([
+  ['lb-1', 1],
+  ['front', 2],
+  ['proxy.j2', 2],
+  ['fro', 0],
+])('--ignore with @%s silences %i findings', async (place, count) => {
+  const directory = createDirectory(withVariables({ hello: true }))
+
+  expect(
+    (await runDoctorAsJson(directory, '.', '--ignore', `haproxy/*@${place}`)).silenced,
+  ).toHaveLength(count)
 })
