@@ -25,6 +25,7 @@ const bundle = await rolldown({ input, platform: 'node', external: /^node:/, cwd
 const { output } = await bundle.write({
   dir: dist,
   format: 'esm',
+  comments: false,
   entryFileNames: '[name].js',
   chunkFileNames: 'programs/[name]-[hash].js',
 })

@@ -1,5 +1,7 @@
 import { setMaxListeners } from 'node:events'
+import { getOrCreate } from '../base/get-or-create.js'
 import { discardError, fallBackTo } from '../base/trace.js'
+import { unlessAborted } from '../base/unless-aborted.js'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 
@@ -25,6 +27,13 @@ const isReady = async (
   }
 }
 
+interface ReadinessProbe {
+  result: Promise<boolean>
+  controller: AbortController
+  /** The requests that wait for it. */
+  waiting: number
+}
+
 /**
  * Sends requests to any of several API servers, with failover.
  *
@@ -34,6 +43,7 @@ const isReady = async (
  */
 export class ApiServerPool {
   #preferredIndex = 0
+  readonly #probes = new Map<KubernetesClient, ReadinessProbe>()
 
   /**
    * `linkMs`: what the network adds to a request on a new connection. A distant server must not
@@ -43,6 +53,31 @@ export class ApiServerPool {
     private readonly servers: readonly KubernetesClient[],
     private readonly linkMs: () => number = () => 0,
   ) {}
+
+  /**
+   * Requests that are slow at the same time share one query of /readyz. Otherwise each would open
+   * a connection, and make a busy server slower. The query ends when none of them needs it.
+   */
+  async #isReady(
+    client: KubernetesClient,
+    deadlineMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const probe = getOrCreate(this.#probes, client, () => {
+      const controller = new AbortController()
+      return { result: isReady(client, deadlineMs, controller.signal), controller, waiting: 0 }
+    })
+
+    probe.waiting++
+    const ready = await unlessAborted(probe.result, signal)
+
+    if (--probe.waiting === 0) {
+      this.#probes.delete(client)
+      probe.controller.abort(new Error('no request waits for this server'))
+    }
+
+    return ready === true
+  }
 
   /**
    * Returns the first successful response, or throws the last error. With `failoverAfterMs` 0, all
@@ -88,7 +123,7 @@ export class ApiServerPool {
         const failOverUnlessReady = async (deadlineMs: number): Promise<void> => {
           const ready =
             failoverAfterMs > 0 &&
-            (await isReady(client, deadlineMs + this.linkMs(), abortController.signal))
+            (await this.#isReady(client, deadlineMs + this.linkMs(), abortController.signal))
           if (!isCurrent()) return
 
           if (ready) {

@@ -61,6 +61,29 @@ describe('a request that takes long', () => {
   )
 })
 
+it('requests that are slow together share one query of /readyz, which outlives the first of them', async () => {
+  const signals: AbortSignal[] = []
+  const finishers: (() => void)[] = []
+  const readyz = ({ signal }) => {
+    signals.push(signal)
+    return pause(60_000, signal)
+  }
+  const pool = new ApiServerPool([{ readyz } as unknown as KubernetesClient, fakeServer('ready')])
+  const requests = [0, 1].map(() =>
+    pool.request(() => new Promise<void>((resolve) => finishers.push(resolve))),
+  )
+  await expect.poll(() => signals.length).toBeGreaterThan(0)
+  await pause(200)
+
+  finishers[0]()
+  await requests[0]
+  await pause(10)
+  expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+
+  finishers[1]()
+  await expect.poll(() => signals[0].aborted).toBe(true)
+})
+
 describe('the first server that is ready', () => {
   it('is found if others do not respond or reject connections', async () => {
     const readyServer = fakeServer('ready')
