@@ -17,7 +17,7 @@ export const environment: readonly { name: string; about: string }[] = [
   { name: 'QUORATE_PLACE', about: 'lab or hosts: which one to use if a cluster exists in both' },
   {
     name: 'QUORATE_STATE',
-    about: 'State directory: keys, journals and labs (default /var/lib/quorate)',
+    about: 'State directory: keys, journals and labs (for root: /var/lib/quorate)',
   },
   { name: 'QUORATE_ASCII', about: 'Any value: use only ASCII characters' },
   { name: 'NO_COLOR, FORCE_COLOR', about: 'Disable or force colours' },

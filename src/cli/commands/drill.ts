@@ -70,7 +70,7 @@ export const drill = defineCommand({
   ],
   examples: [
     { run: 'quorate drill --list', comment: 'faults and predicted outages' },
-    { run: 'quorate drill --quick', comment: 'nine faults in a few minutes' },
+    { run: 'quorate drill --quick', comment: 'a few faults of each kind' },
     {
       run: 'quorate drill --quick --probe http://web.default.svc/',
       comment: 'also measure the Service web',

@@ -6,7 +6,7 @@ export const etcdSnapshot = defineCommand({
   path: 'etcd snapshot',
   summary: 'Save all etcd data to a file on this computer',
   about:
-    'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. The file contains all Secrets of the cluster in clear text: keep it secret. quorate restore reads it, with the keys that this computer has.',
+    'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. The file contains all Secrets of the cluster in clear text, unless they are encrypted at rest: keep it secret. quorate restore reads it, with the keys that this computer has.',
   arguments: [
     { name: 'target', about: 'File to write', required: true, completes: 'file' },
     fileArgument,

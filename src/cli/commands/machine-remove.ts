@@ -6,7 +6,7 @@ export const machineRemove = defineCommand({
   path: 'machine remove',
   summary: 'Remove machines from a running cluster',
   about:
-    'Removes the machines from the cluster file and then applies it, like quorate apply or up, and measures the outage for clients. One machine at a time, pods move to other machines, the API server completes its requests, and the etcd member and the node are removed. Lab machines are deleted. Existing hosts get back the state that they had before quorate. You cannot remove the last machine of a role, or leave an even number of etcd members.',
+    'Removes the machines from the cluster file and then applies it, like quorate apply or up, and measures the outage for clients. One machine at a time, pods move to other machines, the API server completes its requests, and the etcd member and the node are removed. Lab machines are deleted. Existing hosts get back the state that they had before quorate. You cannot remove the last machine of a role, or leave an even number of etcd members without allowEvenMembers.',
   arguments: [
     {
       name: 'machine',

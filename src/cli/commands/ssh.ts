@@ -27,8 +27,7 @@ export const ssh = defineCommand({
       comment: 'a machine of another cluster',
     },
   ],
-  changes:
-    'Only what your command changes. The next up or apply restores files that quorate manages.',
+  changes: 'Only what your command changes.',
   exits: [0, 1, 5, 130],
   passThrough: true,
   run: async (input, context) => {

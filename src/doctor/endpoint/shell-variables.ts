@@ -29,6 +29,7 @@ const getOwnAssignments = memoizeWeakly((file: SourceFile) =>
 const getAllAssignments = memoizeWeakly(({ outerFiles }: Site) => collectAssignments(outerFiles))
 
 const maxDepth = 3
+const maxParts = 5
 const maxValueLength = 200
 
 export const expandShellVariables = (
@@ -43,6 +44,7 @@ export const expandShellVariables = (
       getOwnAssignments(file).get(name) ?? getAllAssignments(site).get(name) ?? []
     if (!value || others.length > 0 || depth === maxDepth) return reference
 
-    const isKnown = value.length <= maxValueLength && !/\$\{?\d|\$\(|`/.test(value)
+    const isSmall = value.length <= maxValueLength && value.split('$').length <= maxParts
+    const isKnown = isSmall && !/\$\{?\d|\$\(|`/.test(value)
     return isKnown ? expandShellVariables(site, file, value, depth + 1) : reference
   })

@@ -96,7 +96,7 @@ tries them in the default namespace, whose policies can be stricter. Nothing was
 CoreDNS and the load balancers from the cluster file. A setting that the file cannot express would
 be lost, so quorate adopt names all of them and stops.
 
-quorate takes over plain kubeadm clusters with containerd on Debian or Ubuntu, in the versions that
+quorate takes over plain kubeadm clusters with containerd on hosts with apt or dnf, in the versions that
 it installs itself. It issues certificates, so the control planes must have the CA keys.`,
     exit: 1,
   },

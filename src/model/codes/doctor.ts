@@ -23,7 +23,7 @@ is too large to be configuration.`,
     title: 'Nothing was inspected',
     message: 'doctor found no configuration that it can inspect',
     remedy:
-      'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
+      'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs; or run quorate doctor --ssh HOST',
     explain: `The output names each file with the reason. doctor recognises files by their content
 and name. A file does not count if a template hides a part of it, or if no backend was recognised as
 the API. Then inspect the file that is rendered from the template, or add --api-backend NAME.`,

@@ -256,7 +256,7 @@ const renderSecret = (
 /**
  * externalTrafficPolicy Local: a node of the host cluster forwards only to its own pod. With
  * Cluster, a healthy node would still forward to the pod of a dead node until the host cluster
- * detects the failure, which takes 40 s by default. With Local, the proxies' checks of /readyz on
+ * detects the failure, which takes 50 s by default. With Local, the proxies' checks of /readyz on
  * each node decide, with the timing profile of the hosted cluster.
  */
 const renderService = (

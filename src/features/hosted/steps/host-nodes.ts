@@ -19,7 +19,7 @@ export const listReadyHostNodes = async (client: KubernetesClient): Promise<Set<
   return new Set(items.map(toNodeFacts).flatMap((node) => (node.ready ? [node.name] : [])))
 }
 
-/** Retries for longer than the 40 s after which Kubernetes reports a failed node as NotReady. */
+/** Retries for longer than the 50 s after which Kubernetes reports a failed node as NotReady. */
 const retryOptions = { everyMs: 1000, withinMs: 60_000, isTransient: isUnreachableError }
 
 /**

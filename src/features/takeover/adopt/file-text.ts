@@ -6,7 +6,7 @@ import type { Directories } from './draft.js'
 const fieldComments: Readonly<Record<string, string>> = {
   kubernetesVersion: 'The version that runs. quorate upgrade changes it.',
   timing:
-    "etcd and nodes keep kubeadm's times, but new pods leave a silent node after two minutes, instead of six.\nWith fast disks and machines in one room, fast shortens outages further.",
+    "etcd keeps kubeadm's times, but new pods leave an unreachable node within two minutes, instead of six.\nWith fast disks and machines in one room, fast shortens outages further.",
   network: 'The subnets and the domain cannot change. Your network plugin stays yours.',
   controlPlane: "Where the static pods differ from kubeadm's.",
   kubelet: "Where all kubelets differ from kubeadm's.",
