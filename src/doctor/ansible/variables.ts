@@ -2,6 +2,7 @@
 // a run would show, are unknown.
 
 import { posix } from 'node:path'
+import { getOrCreate } from '../../base/get-or-create.js'
 import { listParentDirectories } from '../find-files.js'
 import type { Renderer } from '../jinja/render.js'
 import {
@@ -110,17 +111,14 @@ export class Variables {
   }
 
   getHost(name: string): Host {
-    const host = this.hosts.get(name) ?? this.createHost(name, this.inventory.listGroups(name))
-    this.hosts.set(name, host)
-    return host
+    return getOrCreate(this.hosts, name, () =>
+      this.createHost(name, this.inventory.listGroups(name)),
+    )
   }
 
   /** A host of which only these groups are known. */
   getStandIn(groups: readonly string[]): Host {
-    const key = `[${groups}]`
-    const host = this.hosts.get(key) ?? this.createHost(undefined, groups)
-    this.hosts.set(key, host)
-    return host
+    return getOrCreate(this.hosts, `[${groups}]`, () => this.createHost(undefined, groups))
   }
 
   /** The name of an unknown fact begins with its host, which tells two hosts' addresses apart. */

@@ -1,3 +1,4 @@
+import { memoizeWeakly } from '../../base/memoize.js'
 import { locateLine, type SourceFile } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 
@@ -38,14 +39,10 @@ export const parseGoBoolean = (value: string | undefined): boolean | undefined =
   return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
 }
 
-const lineCache = new WeakMap<SourceFile, string[]>()
-
 /** The lines without a byte order mark and carriage returns. */
-export const getSourceLines = (file: SourceFile): readonly string[] => {
-  const lines = lineCache.get(file) ?? file.text.replace(/^\uFEFF/, '').split(/\r?\n/)
-  lineCache.set(file, lines)
-  return lines
-}
+export const getSourceLines = memoizeWeakly((file: SourceFile): readonly string[] =>
+  file.text.replace(/^\uFEFF/, '').split(/\r?\n/),
+)
 
 /** Scripts and documentation may embed a configuration, but are not one themselves. */
 export const isScriptOrDocument = ({ path, text }: SourceFile): boolean =>

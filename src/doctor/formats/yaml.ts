@@ -13,6 +13,7 @@ import {
   visit,
   type YAMLError,
 } from 'yaml'
+import { memoizeWeakly } from '../../base/memoize.js'
 import type { Siblings, SourceFile } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 import { checkNesting, InputLimitError, limits } from '../limits.js'
@@ -222,8 +223,6 @@ const findErrorOffset = ({ text }: SourceFile, error: YAMLError): number => {
   return error.pos[0]
 }
 
-const parseCache = new WeakMap<SourceFile, YamlFile>()
-
 /** The value of `error` is empty if the file may be valid. */
 const parse = (file: SourceFile): YamlFile => {
   checkDepth(file)
@@ -264,6 +263,8 @@ const parse = (file: SourceFile): YamlFile => {
   return error ? { documents, error } : { documents }
 }
 
+const parseOnce = memoizeWeakly(parse)
+
 export const toYamlMistake = (error: Setting): Mistake => ({
   ...locateSetting(error),
   message: `This is not valid YAML: ${error.value}.`,
@@ -281,8 +282,7 @@ export const toYamlMistake = (error: Setting): Mistake => ({
 export const readYaml = (file: SourceFile, siblings: Siblings): YamlFile | undefined => {
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
 
-  const result = parseCache.get(file) ?? parse(file)
-  parseCache.set(file, result)
+  const result = parseOnce(file)
   if (result.error?.value === '') {
     return void siblings.skip(file, result.error.line, 'doctor cannot read this line as YAML')
   }

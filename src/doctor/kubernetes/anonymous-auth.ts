@@ -1,6 +1,7 @@
 // Determines whether the API servers reject anonymous requests. If they do, an anonymous /readyz
 // check would mark all of them as down, so doctor must suggest a different health check.
 
+import { memoizeWeakly } from '../../base/memoize.js'
 import type { Site } from '../analyzer.js'
 import { parseFlagArguments } from '../formats/command-line.js'
 import { parseGoBoolean } from '../formats/setting.js'
@@ -111,7 +112,7 @@ const gatherEvidence = (site: Site): Evidence => {
   }
 }
 
-const evidenceCache = new WeakMap<Site, Evidence>()
+const getEvidence = memoizeWeakly(gatherEvidence)
 
 /** With the authorizer AlwaysAllow, the API server switches anonymous requests off by itself. */
 const findDisablingFlag = (flags: Flags): string | undefined => {
@@ -132,10 +133,7 @@ export const findAnonymousRefusal = (
   { names, addresses }: BackendIdentity,
   path = '/readyz',
 ): AnonymousRefusal | undefined => {
-  const evidence = evidenceCache.get(site) ?? gatherEvidence(site)
-  evidenceCache.set(site, evidence)
-
-  const { apiServers, configurations, endpoints, liveNames } = evidence
+  const { apiServers, configurations, endpoints, liveNames } = getEvidence(site)
 
   // An API server counts as a backend of this balancer unless literal IP addresses rule that out.
   const isTarget = ({ flags }: { flags: Flags }): boolean =>
