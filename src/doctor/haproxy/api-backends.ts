@@ -1,6 +1,7 @@
 // Finds the backends of an haproxy configuration that serve the Kubernetes API, and resolves their
 // effective listeners, servers, health checks and timeouts for doctor's rules.
 
+import { memoizeWeakly } from '../../base/memoize.js'
 import { normaliseListenAddress } from '../proxy/endpoint.js'
 import { hasPlaceholder, mayBeSeveralServers } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
@@ -265,16 +266,9 @@ const toApiBackend = (config: HaproxyConfig, candidate: Backend): ApiBackend => 
   }
 }
 
-const cache = new WeakMap<HaproxyConfig, ApiBackend[]>()
-
 /** The backends of a configuration that serve the Kubernetes API. */
-export const listApiBackends = (config: HaproxyConfig): ApiBackend[] => {
-  const backends =
-    cache.get(config) ??
-    selectApiBackends(listUsedBackends(config), collectBackendClues, config.apiNames).map(
-      (candidate) => toApiBackend(config, candidate),
-    )
-
-  cache.set(config, backends)
-  return backends
-}
+export const listApiBackends = memoizeWeakly((config: HaproxyConfig): ApiBackend[] =>
+  selectApiBackends(listUsedBackends(config), collectBackendClues, config.apiNames).map(
+    (candidate) => toApiBackend(config, candidate),
+  ),
+)

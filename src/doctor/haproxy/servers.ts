@@ -1,3 +1,4 @@
+import { memoizeWeakly } from '../../base/memoize.js'
 import { type Endpoint, splitEndpoint } from '../proxy/endpoint.js'
 import type { Line, Section } from './config.js'
 import { serverValues } from './keywords.js'
@@ -65,12 +66,7 @@ interface SectionServers {
   defaults: Server['options']
 }
 
-const cache = new WeakMap<Section, SectionServers>()
-
-const readServers = (section: Section): SectionServers => {
-  const cached = cache.get(section)
-  if (cached) return cached
-
+const readServers = memoizeWeakly((section: Section): SectionServers => {
   const result: SectionServers = {
     servers: [],
     defaults: section.defaults ? readServers(section.defaults).defaults : new Map(),
@@ -91,9 +87,8 @@ const readServers = (section: Section): SectionServers => {
     }
   }
 
-  cache.set(section, result)
   return result
-}
+})
 
 /** The servers of a backend. `default-server` applies only to the servers after it. */
 export const listBackendServers = (section: Section): Server[] => readServers(section).servers

@@ -3,6 +3,7 @@
 // whether their virtual IP serves the Kubernetes API.
 
 import { posix } from 'node:path'
+import { memoizeWeakly } from '../../base/memoize.js'
 import type { LiveHost } from '../../model/discovery.js'
 import type { VrrpTimes } from '../../virtual-ip/keepalived/outages.js'
 import { isDeployed, locateLine, type Site, type SourceFile } from '../analyzer.js'
@@ -153,16 +154,11 @@ export const findDoubtAboutPair = (a: Balancer, b: Balancer): string | undefined
 /** Further instances are ignored, because finding peers takes quadratic time. */
 const maxInstances = 500
 
-const cache = new WeakMap<Site, Balancer[]>()
-
 export const listProxiesOnHost = (site: Site, host: string | undefined): ApiProxy[] =>
   listApiProxies(site).flatMap(({ file, proxy }) => (file.host === host ? [proxy] : []))
 
 /** Lists the VRRP instances of all hosts. */
-export const listVrrpBalancers = (site: Site): Balancer[] => {
-  const cached = cache.get(site)
-  if (cached) return cached
-
+export const listVrrpBalancers = memoizeWeakly((site: Site): Balancer[] => {
   const parsedFiles = site.read(keepalivedReader)
   const proxies = new Map(
     [...new Set(parsedFiles.map(({ file }) => file.host))].map((host) => [
@@ -211,9 +207,8 @@ export const listVrrpBalancers = (site: Site): Balancer[] => {
     )
   }
 
-  cache.set(site, balancers)
   return balancers
-}
+})
 
 export const listApiBalancers = (site: Site): Balancer[] =>
   listVrrpBalancers(site).filter((balancer) => balancer.servesApi)

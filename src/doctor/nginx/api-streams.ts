@@ -1,6 +1,7 @@
 // Finds the nginx `stream` (TCP) proxies that serve the Kubernetes API, with their effective
 // settings. A route is a `server` block together with the upstream that it forwards to.
 
+import { memoizeWeakly } from '../../base/memoize.js'
 import { normaliseListenAddress, splitEndpoint } from '../proxy/endpoint.js'
 import { mayBeSeveralServers } from '../proxy/placeholder.js'
 import { type BackendClues, selectApiBackends } from '../proxy/recognise-api.js'
@@ -165,13 +166,7 @@ export const collectRouteClues = (route: StreamRoute): BackendClues => {
   }
 }
 
-const cache = new WeakMap<NginxConfig, StreamRoute[]>()
-
 /** The routes of a configuration that serve the Kubernetes API. */
-export const listApiStreamRoutes = (config: NginxConfig): StreamRoute[] => {
-  const routes =
-    cache.get(config) ??
-    selectApiBackends(listStreamRoutes(config), collectRouteClues, config.apiNames)
-  cache.set(config, routes)
-  return routes
-}
+export const listApiStreamRoutes = memoizeWeakly((config: NginxConfig): StreamRoute[] =>
+  selectApiBackends(listStreamRoutes(config), collectRouteClues, config.apiNames),
+)
