@@ -29,6 +29,9 @@ const rates: Rates = {
   workHz: 0,
 }
 
+/** Up to this pace, the requests to the API stay at their minimum rates. */
+const firstPace = 0.5
+
 export interface MeasureDuringOptions {
   /** Time to measure before the work starts. Default 1,000. */
   baselineMs?: number
@@ -95,7 +98,7 @@ export const measureDuring = async <T>(
     emit,
   }: MeasureDuringOptions = {},
 ): Promise<MeasuredWork<T>> => {
-  const clients = await startPacedClients(access, { rates, signal })
+  const clients = await startPacedClients(access, { rates, firstPace, signal })
   let earlyExitReason: string | undefined
   let stopReports: (() => void) | undefined
   void clients.ended.then((reason) => {

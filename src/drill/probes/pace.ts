@@ -57,16 +57,17 @@ export const scaleRates = (fullRates: Rates, pace: number): Rates => {
 }
 
 /**
- * Finds the pace that this computer and the cluster can sustain. Starts at the minimum and at most
+ * Finds the pace that this computer and the cluster can sustain. Starts at `firstPace` and at most
  * doubles the pace in each step. A step assumes that all CPU time grows with the pace, which
- * overestimates it, so no attempt exceeds the CPU limits. If requests fail or become slow, returns
- * the previous pace.
+ * overestimates it, so no later attempt exceeds the CPU limits. If requests fail or become slow,
+ * returns the previous pace, or the minimum.
  */
 export const findPace = async (
   tryPace: (pace: number) => Promise<PaceMeasurement>,
+  firstPace: number = minPace,
 ): Promise<Pace> => {
   let sustainedPace = minPace
-  let pace = minPace
+  let pace = firstPace
 
   for (;;) {
     const { failed, slowMs, ownShare, busyShare = 0 } = await tryPace(pace)

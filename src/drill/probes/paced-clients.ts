@@ -102,9 +102,10 @@ export const startPacedClients = async (
   access: MeasuredCluster,
   {
     rates,
+    firstPace,
     signal,
     ...options
-  }: ClientsOptions & { rates: Rates; signal?: AbortSignal | undefined },
+  }: ClientsOptions & { rates: Rates; firstPace?: number; signal?: AbortSignal | undefined },
 ): Promise<PacedClients> => {
   const idleRates = scaleRates(rates, minPace)
   const applications = access.probes?.length
@@ -152,7 +153,7 @@ export const startPacedClients = async (
     const { pace, limitedBy } = await findPace(async (candidatePace) => {
       await setPace(candidatePace)
       return measurePace(client, access.fleet.isLab, signal)
-    })
+    }, firstPace)
 
     await setPace(pace)
     const load = {

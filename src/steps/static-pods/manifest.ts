@@ -103,6 +103,8 @@ const flattenSettings = (text: string): Map<string, string> => {
 
 /** Paths of the settings that differ between two documents. */
 export const listChangedSettings = (from: string, to: string): string[] => {
+  if (from === to) return []
+
   const before = flattenSettings(from)
   const after = flattenSettings(to)
   const paths = new Set([...before.keys(), ...after.keys()])

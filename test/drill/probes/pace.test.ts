@@ -10,7 +10,14 @@ import { findPace, minPace, scaleRates } from '../../../src/drill/probes/pace.js
  * Searches for a pace on a simulated computer. The idle cluster uses the share `rest` of the CPU
  * time. At the full rates, quorate adds `own` and the cluster adds `served`.
  */
-const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove = 1 }) => {
+const search = async ({
+  rest = 0,
+  own = 0,
+  served = 0,
+  failsAbove = 1,
+  slowAbove = 1,
+  firstPace,
+}) => {
   const trials = []
   const result = await findPace(async (pace) => {
     const trial = {
@@ -22,7 +29,7 @@ const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove
 
     trials.push({ pace, ...trial })
     return trial
-  })
+  }, firstPace)
 
   return { ...result, trials }
 }
@@ -36,6 +43,14 @@ describe('the search for a pace', () => {
       undefined,
       [0.1, 0.2, 0.4, 0.8, 1],
     ])
+  })
+
+  it('can start higher, and falls back to the minimum if that is too much', async () => {
+    const large = await search({ own: 0.03, firstPace: 0.5 })
+    const small = await search({ own: 0.5, firstPace: 0.5 })
+
+    expect(large.trials.map((trial) => trial.pace)).toEqual([0.5, 1])
+    expect([small.pace, small.limitedBy]).toEqual([minPace, 'processor'])
   })
 
   it('never raises the pace beyond its share of the CPUs, not even for a trial', async () => {
