@@ -81,7 +81,7 @@ discovery:
     unsafeSkipCAVerification: true
 ${renderRegistration(machine)}${machine.roles.includes('control-plane') ? `controlPlane:\n  certificateKey: ${key}\n  localAPIEndpoint: { advertiseAddress: ${machine.address}, bindPort: 6443 }\n` : ''}`
 
-const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
+export const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 
 /**
  * Creates a cluster like the common guides, on the same machines with the same bundle and without

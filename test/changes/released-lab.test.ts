@@ -1,6 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import { getComponentImage } from '../../src/bundle/pins.js'
 import { renderInitialClusterFile } from '../../src/config/init.js'
@@ -8,38 +6,17 @@ import { getJournalPath } from '../../src/operate/state/state.js'
 import { clusters, machine } from '../e2e/clusters.js'
 import { startWriter } from '../e2e/writer.js'
 import { createTestImage } from '../image/images.js'
+import { compileRelease, hasCommit } from '../releases/compile.js'
 import { readRecordedEvents } from '../releases/fixtures.js'
 
-const repository = join(import.meta.dirname, '../..')
 const name = 't-released'
 const lab = clusters(name)
-// A shallow or partial clone lacks the commit, and git must not fetch it.
-const gitEnv = { ...process.env, GIT_NO_LAZY_FETCH: '1' }
 
-const hasCommit = (release: string): boolean =>
-  spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv })
-    .status === 0
-
-/** Compiles the release with the packages of this clone. Returns a function that runs it. */
+/** Returns a function that runs the release. */
 const buildRelease = (release: string): ((...args: string[]) => unknown) => {
-  const cwd = mkdtempSync(join(lab.cwd, release))
-  execFileSync('git', ['archive', '-o', join(cwd, 'source.tar'), release], {
-    cwd: repository,
-    env: gitEnv,
-  })
-  execFileSync('tar', ['-xf', 'source.tar'], { cwd })
-  symlinkSync(join(repository, 'node_modules'), join(cwd, 'node_modules'))
-
-  execFileSync(
-    'node_modules/.bin/tsc',
-    ['-p', 'tsconfig.build.json', '--outDir', 'dist', '--noCheck'],
-    { cwd },
-  )
-
-  execFileSync(process.execPath, ['scripts/bundle-programs.mjs', 'dist'], { cwd })
+  const main = compileRelease(release, lab.cwd)
   const env = { ...process.env, QUORATE_STATE: lab.state }
-  return (...args) =>
-    execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
+  return (...args) => execFileSync(process.execPath, [main, ...args], { env })
 }
 
 it.for(['91f987d', 'feb05c69', '18df0d12'])(
