@@ -6,6 +6,9 @@ import { kubectl } from './kubeadm-by-hand.js'
 
 const limit = { timeoutMs: 900_000 }
 
+/** Both bundles have the same CoreDNS, which is newer than any that kubeadm can migrate. */
+const upgradeFlags = '--ignore-preflight-errors=all --skip-phases=addon/coredns'
+
 const installBinary = async (machine: Machine, bundle: Bundle, name: string): Promise<void> => {
   const path = `/usr/local/bin/${name}`
   await machine.upload(bundle.binaries[name] ?? '', `${path}.new`, { mode: 0o755 })
@@ -52,7 +55,7 @@ export const upgradeByHand = async (
   for (const machine of machines) {
     const action = machine === first ? `apply ${bundle.kubernetesVersion} --yes` : 'node'
     await installBinary(machine, bundle, 'kubeadm')
-    await machine.sh(`kubeadm upgrade ${action} --ignore-preflight-errors=all`, limit)
+    await machine.sh(`kubeadm upgrade ${action} ${upgradeFlags}`, limit)
 
     await runKubectl(`drain ${machine.name} --ignore-daemonsets`)
     for (const name of ['kubelet', 'kubectl']) await installBinary(machine, bundle, name)
