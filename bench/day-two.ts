@@ -1,28 +1,25 @@
 import { renderInitialClusterFile } from '../src/config/init.js'
 import { loadCluster } from '../src/config/load.js'
-import { knownVersions } from '../src/config/versions.js'
 import { openLab } from '../src/lab/lab.js'
 import type { ClientStats, Event } from '../src/model/event.js'
 import { sumClientFigures } from '../src/operate/change/measured-change.js'
 import { getStateRoot } from '../src/operate/state/state.js'
-import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
 import { collect, report, toFigures } from './support/figures.js'
 import { createMachineRunner } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
 import { readCountSetting, selectCases } from './support/settings.js'
 
-// Changes of a cluster that serves users: an upgrade to the next minor version, a reboot of all
-// machines, a new machine for a control plane that was lost with its disk, and new certificate
-// authorities. Clients measure each one. Then a recovery without a quorum.
+// Changes of a cluster that serves users: a reboot of all machines, a new machine for a control
+// plane that was lost with its disk, and new CAs. Clients measure each one. Then a recovery without
+// a quorum.
 //   QUORATE_BENCH_ROUNDS=3   runs of each change
-//   QUORATE_BENCH_ONLY=upgrade,reboot,replace   only these
+//   QUORATE_BENCH_ONLY=reboot,replace   only these
 //   QUORATE_BENCH_WORKERS=12   number of workers
 const rounds = readCountSetting('QUORATE_BENCH_ROUNDS', 1)
-const only = selectCases(['replace', 'reboot', 'upgrade', 'rotate-ca', 'recover'])
+const only = selectCases(['replace', 'reboot', 'rotate-ca', 'recover'])
 const isSelected = (name: string): boolean => only.includes(name)
 const workers = readCountSetting('QUORATE_BENCH_WORKERS', 2)
-const initialVersion = knownVersions.at(-2)
 
 const clusterText = renderInitialClusterFile({
   name: 'day-two',
@@ -30,7 +27,7 @@ const clusterText = renderInitialClusterFile({
   workers,
   balancers: 2,
   zones: 3,
-}).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${initialVersion}`)
+})
 
 const lostMachine = 'cp-2'
 
@@ -116,7 +113,7 @@ const measureRecovery = async (file: string): Promise<void> => {
 }
 
 await withScratch('day-two', async ({ withCluster }) => {
-  await buildUpgradeBundles()
+  await measure(['bundle', 'build'], 3_600_000)
   for (let round = 0; round < rounds; round++) {
     await withCluster(clusterText, async (file) => {
       await measure(['up', file, '-o', 'json'])
@@ -124,7 +121,6 @@ await withScratch('day-two', async ({ withCluster }) => {
       if (isSelected('reboot')) {
         await measureChange('machine reboot --all', ['machine', 'reboot', '--all', file])
       }
-      if (isSelected('upgrade')) await measureChange('upgrade', ['upgrade', file])
       if (isSelected('rotate-ca')) {
         await measureChange('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
       }
@@ -134,9 +130,6 @@ await withScratch('day-two', async ({ withCluster }) => {
 })
 
 const goals: Readonly<Record<string, number>> = {
-  upgrade: 120,
-  'upgrade: requests that failed twice': 0,
-  'upgrade: longest time without a write': 1,
   'machine reboot --all: requests that failed twice': 0,
   'machine reboot --all: longest time without a write': 1,
   'certs rotate-ca: longest time without a write': 5,

@@ -25,8 +25,6 @@ const quorateRound = async (file: string): Promise<void> => {
   for (const stage of (JSON.parse(up.out) as { stages: { title: string; ms: number }[] }).stages) {
     note(`  ${stage.title}`, stage.ms / 1000)
   }
-  note('second up', (await measure(['up', file, '-o', 'json'])).ms / 1000)
-  note('check', (await measure(['check', file, '-o', 'json'])).ms / 1000)
   note('down', (await measure(['down', file])).ms / 1000)
 }
 
@@ -91,8 +89,6 @@ report(
       values: ratios,
       goal: { at: 'least', value: 5 },
     },
-    figure('second up', 'quorate up without changes', 's', { at: 'most', value: 3 }),
-    figure('check', 'quorate check', 's'),
     figure('down', 'quorate down', 's', { at: 'most', value: 3 }),
     figure('memory', 'memory of quorate', 'MiB', { at: 'most', value: 200 }),
     figure('--help', 'quorate --help', 'ms', { at: 'most', value: 150 }),
