@@ -183,13 +183,16 @@ const afterRestore = [all('restore/stop')]
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
+/** While a worker is drained, its CoreDNS replica may run on a control plane. */
+const afterDrains = [all('nodes/drain'), all('reboot/machine')]
+
 /** Runs after the health checks, because a replica may move only to a healthy worker. */
 export const dnsPlacementPhase = phase(
   'dns/placement',
   'CoreDNS runs on its preferred nodes',
   'cluster',
   [all('claims/hold')],
-  { applies: hasCoredns },
+  { applies: hasCoredns, follows: afterDrains },
 )
 
 /** The first stage for lab machines. */

@@ -6,11 +6,13 @@ import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { registrationStage } from '../../src/operate/reconcile/machines/deleted-nodes.js'
 import { removalStages } from '../../src/plan/cluster-removal-phases.js'
+import { withConsequences } from '../../src/plan/consequences.js'
 import { buildEtcdSpaceStage } from '../../src/plan/etcd-space-phases.js'
 import { expandStages, sortByDependencies } from '../../src/plan/expand.js'
 import { buildMachineRemovalStage } from '../../src/plan/machine-removal-phases.js'
 import { phaseIds } from '../../src/plan/phase-ids.js'
 import { imagesStage, labStage } from '../../src/plan/phases.js'
+import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { demo } from '../demo.js'
@@ -130,6 +132,17 @@ describe('expand', () => {
         { id: 'dns/placement', needs: ['claims/hold'] },
       ])
     }
+  })
+
+  it.each([
+    ['nodes/drain/w-1', 'todo', bootstrap],
+    ['reboot/machine/w-1', 'todo', rebootStages(new Set(['w-1']))],
+    ['machines/configure/lb-1', 'done', bootstrap],
+  ])('after %s, plans the placement of CoreDNS as %s', (pendingId, state, stages) => {
+    const slots = expandStages(stacked, stages)
+    const steps = slots.map((slot) => ({ ...slot, state: slot.id === pendingId ? 'todo' : 'done' }))
+
+    expect(withConsequences(steps, slots).at(-1)).toMatchObject({ id: 'dns/placement', state })
   })
 
   it('knows the ids of exactly the phases that these trees define in their areas, so that no dependency names a phase that never runs', () => {
