@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { predictDomainImpacts } from '../../src/impact/predict.js'
 import { collections, readClusterObjects } from '../../src/impact/read.js'
 import { neverMs } from '../never.js'
@@ -102,7 +102,14 @@ describe('a kind that cannot be read', () => {
 
   it('ends at the deadline if the server sends nothing', async () => {
     const { client, faults } = await startPagedApi([])
-    faults.pods = () => true
+
+    // Time passes only once the request has arrived, so the deadline for connecting cannot be first.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    faults.pods = () => {
+      vi.advanceTimersByTime(200)
+      return true
+    }
 
     const { unread } = await readClusterObjects(client, { idleMs: 200, withinMs: neverMs })
 
