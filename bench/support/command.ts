@@ -9,8 +9,11 @@ export const main = packageProgram('cli/main')
 const running = new Set<ChildProcess>()
 
 /** Starts quorate like a user. */
-export const start = (args: readonly string[]): ChildProcessByStdio<null, Readable, Readable> => {
-  const child = spawn(process.execPath, [main, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+export const start = (
+  args: readonly string[],
+  program = main,
+): ChildProcessByStdio<null, Readable, Readable> => {
+  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   running.add(child)
   child.once('close', () => running.delete(child))
   return child
@@ -49,9 +52,10 @@ const readPeakMiB = async (pid: number): Promise<number> => {
 export const attempt = async (
   args: readonly string[],
   limitMs = 300_000,
+  program = main,
 ): Promise<CommandMeasurement> => {
   const startedMs = performance.now()
-  const child = start(args)
+  const child = start(args, program)
   let [out, err, peakMiB] = ['', '', 0]
   child.stdout.on('data', (chunk: Buffer) => {
     out += chunk.toString('utf8')
@@ -83,8 +87,9 @@ export const attempt = async (
 export const measure = async (
   args: readonly string[],
   limitMs?: number,
+  program = main,
 ): Promise<CommandMeasurement> => {
-  const result = await attempt(args, limitMs)
+  const result = await attempt(args, limitMs, program)
   const { exit, out, err } = result
   if (exit !== 0) throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${out}\n${err}`)
   return result

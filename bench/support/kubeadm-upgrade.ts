@@ -9,11 +9,8 @@ const limit = { timeoutMs: 900_000 }
 /** Both bundles have the same CoreDNS, which is newer than any that kubeadm can migrate. */
 const upgradeFlags = '--ignore-preflight-errors=all --skip-phases=addon/coredns'
 
-const installBinary = async (machine: Machine, bundle: Bundle, name: string): Promise<void> => {
-  const path = `/usr/local/bin/${name}`
-  await machine.upload(bundle.binaries[name] ?? '', `${path}.new`, { mode: 0o755 })
-  await machine.exec(['mv', `${path}.new`, path])
-}
+const installBinary = (machine: Machine, bundle: Bundle, name: string): Promise<void> =>
+  machine.upload(bundle.binaries[name] ?? '', `/usr/local/bin/${name}`, { mode: 0o755 })
 
 /** Takes the place of pulling them. */
 const importImages = async (machine: Machine, bundle: Bundle, pattern: RegExp): Promise<void> => {
