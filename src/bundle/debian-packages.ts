@@ -73,7 +73,12 @@ const aptGet = async (
     ...args,
   ])
 
-  return runProcess(argv, { timeoutMs: 900_000, allowFailure: true, ...(signal ? { signal } : {}) })
+  return runProcess(argv, {
+    name: 'apt-get',
+    timeoutMs: 900_000,
+    allowFailure: true,
+    ...(signal ? { signal } : {}),
+  })
 }
 
 const redactUrl = ({ url }: DebianMirror): string => url.replace(/\/\/[^/]*@/, '//')
@@ -106,6 +111,7 @@ const unpackAll = async (directory: string, root: string, signal?: AbortSignal):
     'dpkg-deb --fsys-tarfile "$1" > "$1.tar" && tar -xf "$1.tar" -C "$2" --keep-directory-symlink --no-same-owner && rm "$1.tar"'
   for (const name of (await readdir(directory)).filter((entry) => entry.endsWith('.deb'))) {
     await runProcess(['sh', '-c', script, 'sh', join(directory, name), root], {
+      name: 'dpkg-deb',
       timeoutMs: 300_000,
       ...(signal ? { signal } : {}),
     })
@@ -150,6 +156,7 @@ const findKeyring = async (dir: string, signal?: AbortSignal): Promise<string> =
 
   const script = 'cd "$1" && apt-get download -qq debian-archive-keyring'
   const { exit, stderr } = await runProcess(['sh', '-c', script, 'sh', dir], {
+    name: 'apt-get',
     timeoutMs: 300_000,
     allowFailure: true,
   })

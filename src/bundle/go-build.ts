@@ -203,6 +203,7 @@ const runGo = async (
   }
 
   const result = await runProcess(withParentDeathSignal(['go', ...args]), {
+    name: 'go',
     cwd: dir,
     env,
     timeoutMs: hourMs,

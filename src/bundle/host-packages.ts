@@ -66,7 +66,11 @@ const runApt = async (packages: string): Promise<void> => {
   const script = `export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 install() { apt-get install -y -qq --no-install-recommends ${packages}; }
 install || { apt-get update -qq && install; }`
-  const result = await runProcess(['sh', '-c', script], { timeoutMs: 600_000, allowFailure: true })
+  const result = await runProcess(['sh', '-c', script], {
+    name: 'apt-get',
+    timeoutMs: 600_000,
+    allowFailure: true,
+  })
   if (result.exit === 0) return
 
   throw problemError('host-package-missing', { packages, reason: result.stderr.trim().slice(-300) })

@@ -51,7 +51,7 @@ export const ensureLabPackages = async (
         join(outDir, archiveName),
       ] as const
 
-      await runProcess(argv, { timeoutMs: 300_000, ...options })
+      await runProcess(argv, { name: 'pack-repository.sh', timeoutMs: 300_000, ...options })
     })
   }
 

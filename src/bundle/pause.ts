@@ -39,6 +39,7 @@ export const compilePause = async (
   await runProcess(
     withParentDeathSignal([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]),
     {
+      name: compiler,
       timeoutMs: 60_000,
       ...(signal ? { signal } : {}),
     },

@@ -116,6 +116,7 @@ const buildRootfs = async (
   }
 
   const result = await runProcess(withParentDeathSignal(argv, { inOwnNamespaces: true }), {
+    name: 'mmdebstrap',
     timeoutMs: 900_000,
     allowFailure: true,
     onLine,

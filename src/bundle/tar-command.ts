@@ -36,6 +36,7 @@ export const runTar = async (
 
   const argv = withParentDeathSignal(['tar', ...flags, ...args])
   const result = await runProcess(argv, {
+    name: 'tar',
     timeoutMs: 3_600_000,
     // Otherwise, the tar of macOS adds a file ._NAME for each file with attributes.
     env: { COPYFILE_DISABLE: '1' },

@@ -26,10 +26,11 @@ export const saveFromEngine = async (
     const engine = command.at(-1) ?? ''
     const { exit, stderr } = await runProcess(
       ['/usr/bin/env', ...command, 'image', 'inspect', name],
-      { signal, allowFailure: true },
+      { name: engine, signal, allowFailure: true },
     )
     if (exit === 0) {
       await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...command, 'save', name], {
+        name: engine,
         signal,
         timeoutMs: saveTimeoutMs,
       })

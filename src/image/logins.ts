@@ -86,6 +86,7 @@ const queryHelper = async (
 ): Promise<Login | undefined> => {
   const command = `docker-credential-${helper}`
   const { exit, stdout, stderr } = await runProcess(['/usr/bin/env', ...prefix, command, 'get'], {
+    name: 'credential helper',
     stdin: server,
     timeoutMs: 15_000,
     allowFailure: true,

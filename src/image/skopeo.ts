@@ -80,6 +80,7 @@ const runSkopeo = async (
 
     const timeoutMs = command === 'copy' ? downloadTimeoutMs : manifestTimeoutMs
     const result = await runProcess(argv, {
+      name: 'skopeo',
       timeoutMs,
       allowFailure: true,
       ...(client.signal ? { signal: client.signal } : {}),

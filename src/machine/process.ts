@@ -32,7 +32,12 @@ export interface ProcessOptions extends RunOptions {
   cwd?: string
   /** Changes of the environment. Undefined removes a variable. */
   env?: Readonly<Record<string, string | undefined>>
+  /** The command's name in waits and traces. Set it if argv starts with a shell or a wrapper. */
+  name?: string
 }
+
+const getCommandName = (argv: readonly [string, ...string[]], { name }: ProcessOptions): string =>
+  name ?? basename(argv[0])
 
 /**
  * Runs a command on this computer in its own process group, which is killed as a whole. Throws
@@ -44,7 +49,7 @@ export const runProcess = (
   options: ProcessOptions = {},
 ): Promise<CommandResult> =>
   waitForCommand(
-    () => `"${basename(argv[0])}" on this computer`,
+    () => `"${getCommandName(argv, options)}" on this computer`,
     options,
     () => runUntilExit(argv, options),
   )
@@ -66,7 +71,7 @@ const runUntilExit = (
       env: env && { ...process.env, ...env },
     })
 
-    traceChild(child, `local ${basename(argv[0])}`)
+    traceChild(child, `local ${getCommandName(argv, options)}`)
     const untrack = killOnExit(child)
     let failure: unknown
     let graceTimer: NodeJS.Timeout | undefined

@@ -397,6 +397,7 @@ export class SshMachine implements Machine {
       const timeoutMs = Math.max(1, endMs - performance.now())
       const result = await runProcess([...this.argv(), line], {
         ...options,
+        name: 'ssh',
         timeoutMs,
         allowFailure: true,
       })
