@@ -5,7 +5,7 @@ import { defaults } from '../../src/config/defaults.js'
 import { addMachines, removeMachines } from '../../src/config/edit-machines.js'
 import { renderInitialClusterFile } from '../../src/config/init.js'
 import { labPaths } from '../../src/lab/paths.js'
-import type { ClientStats, Event } from '../../src/model/event.js'
+import type { Event } from '../../src/model/event.js'
 import type { Plan } from '../../src/model/plan.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
@@ -81,6 +81,14 @@ const holdersAfterReturn = async (address: string, oldConfig: string): Promise<s
 
 const readBootId = (machine: string): Promise<string> =>
   ssh(file, machine, 'cat /proc/sys/kernel/random/boot_id')
+
+/** The events that show in which part of a command requests have failed, one on each line. */
+const describeFailedRequests = (events: readonly Event[]): string =>
+  events
+    .filter((event) => event.type !== 'clients.sampled' || event.recent.failed > 0)
+    .filter(({ type }) => /^(step|clients)\./.test(type))
+    .map((event) => JSON.stringify(event))
+    .join('\n')
 
 /** Each command is killed once and then repeated, as a user would do. */
 describe('machines of a cluster in service', () => {
@@ -173,13 +181,17 @@ describe('machines of a cluster in service', () => {
     )
 
     await ok(['machine', 'reboot', 'w-1', editedFile])
-    const { clients } = JSON.parse(
-      (await ok(['machine', 'reboot', 'cp-1', file, '-o', 'json'])).out,
-    ) as { clients: ClientStats[] }
+    const { out } = await ok(['machine', 'reboot', 'cp-1', file, '-o', 'events'])
+    const events = out
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as Event)
 
-    expect(clients.find((client) => client.name === 'new connection, one retry')).toMatchObject({
-      failed: 0,
-    })
+    const clients = events.flatMap((event) =>
+      event.type === 'clients.measured' ? event.clients : [],
+    )
+    const retrying = clients.find((client) => client.name === 'new connection, one retry')
+    expect(retrying, describeFailedRequests(events)).toMatchObject({ failed: 0 })
 
     const after = await Promise.all(['cp-1', 'w-1'].map(readBootId))
     expect([after[0] === before[0], rebootedId === before[1], after[1]]).toEqual([
