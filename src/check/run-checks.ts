@@ -51,6 +51,20 @@ export const observeAndCheck = async (ctx: RunChecksOptions): Promise<CheckRun> 
   return { observed, results: checks.map((check) => check.evaluate(ctx.cluster, observed, live)) }
 }
 
+/**
+ * Like `observeAndCheck`, for a caller that does not repeat failed checks. Some advisory checks run
+ * long scripts, next to which a healthy machine can miss its deadline. So their facts come last.
+ */
+export const observeRequiredFirst = (ctx: ObserveOptions): Promise<CheckRun> => {
+  const requiredParts = listPartsForChecks(listRequiredChecks(ctx.cluster))
+  const firstParts = new Set<Part>(['machines', ...requiredParts])
+  const deferredParts = listPartsForChecks(listChecks(ctx.cluster)).filter(
+    (part) => !firstParts.has(part),
+  )
+
+  return observeAndCheck({ ...ctx, deferredParts })
+}
+
 /** Returns only the results of `observeAndCheck`. */
 export const checkCluster = async (ctx: RunChecksOptions): Promise<CheckResult[]> =>
   (await observeAndCheck(ctx)).results

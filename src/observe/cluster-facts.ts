@@ -24,6 +24,8 @@ export interface ObserveOptions {
   connections?: Connections
   /** Files whose sha256 is calculated on every machine. */
   files?: readonly string[]
+  /** Parts that start only when the others are done, so that their load does not delay those. */
+  deferredParts?: readonly Part[]
 }
 
 export const emptyObserved = (cluster: string): Observed => ({
@@ -102,7 +104,14 @@ export const observeParts = async (
   const connections = options.connections ?? openConnections(options)
   try {
     const ctx = buildPartContext(options, connections)
-    const observations = await Promise.all(parts.map((part) => observePart(part, ctx)))
+    const observeAll = (group: readonly Part[]): Promise<PartObservation[]> =>
+      Promise.all(group.map((part) => observePart(part, ctx)))
+    const isDeferred = (part: Part): boolean => options.deferredParts?.includes(part) ?? false
+
+    const observations = [
+      ...(await observeAll(parts.filter((part) => !isDeferred(part)))),
+      ...(await observeAll(parts.filter(isDeferred))),
+    ]
     const { observed, live } = mergeObservations(options.cluster, observations)
 
     if (hasVirtualIp(options.cluster)) {

@@ -3,7 +3,7 @@
 
 import { describeError } from '../../base/describe-error.js'
 import { listNotApplicableChecks } from '../../check/registry.js'
-import { checkUntilStable, observeAndCheck } from '../../check/run-checks.js'
+import { checkUntilStable, observeRequiredFirst } from '../../check/run-checks.js'
 import type { Machine } from '../../machine/machine.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -72,7 +72,9 @@ export const status = (
 }> =>
   withReadOnlySession(file, options, async (session) => {
     await logIn(session, options.signal)
-    const { observed, results: symptoms } = await observeAndCheck(await getObserveOptions(session))
+    const { observed, results: symptoms } = await observeRequiredFirst(
+      await getObserveOptions(session),
+    )
     const results = await explainFailedChecks(session.ctx, symptoms)
     const { cluster } = session
     const restoreChecks = await checkRestore(session.state)

@@ -1,0 +1,64 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { observeAndCheck, observeRequiredFirst } from '../../src/check/run-checks.js'
+import { demo } from '../demo.js'
+import { neverMs } from '../never.js'
+import { SimulatedCluster } from './support/simulated-cluster.js'
+
+let world: SimulatedCluster
+
+beforeEach(async () => {
+  world = await SimulatedCluster.start(demo)
+})
+
+afterEach(() => world.stop())
+
+const createOptions = (fleet = world.fleet) => ({
+  cluster: demo,
+  fleet,
+  adminTls: world.admin,
+  etcdTls: world.admin,
+  deadlineMs: neverMs,
+})
+
+/** Machines that fail to report their facts if a long script starts meanwhile. */
+const createSlowFleet = () => {
+  const { fleet } = world
+  const busyMachines = new Set<string>()
+
+  const machine = (name: string) => ({
+    ...fleet.machine(name),
+    sh: async (script: string, options) => {
+      if (/guest\/observe\/(startup|components)\.sh/.test(script)) busyMachines.add(name)
+
+      const result = await fleet.machine(name).sh(script, options)
+      if (!script.includes('guest/observe/machine-facts.sh')) return result
+
+      await sleep(100)
+      if (busyMachines.has(name)) throw new Error('no answer in time')
+      return result
+    },
+  })
+
+  return { ...fleet, machine }
+}
+
+const listVerdicts = ({ results }) => results.map(({ id, verdict }) => `${id} ${verdict}`)
+
+it('does not let its own long scripts make a slow machine look unreachable', async () => {
+  const allAtOnce = await observeAndCheck(createOptions(createSlowFleet()))
+  expect(listVerdicts(allAtOnce)).toContain('machines/reachable False')
+
+  const requiredFirst = await observeRequiredFirst(createOptions(createSlowFleet()))
+  expect(requiredFirst.results.filter(({ verdict }) => verdict !== 'True')).toEqual([])
+  expect(listVerdicts(requiredFirst)).toContain('machines/startup True')
+})
+
+it('finds the same failures in either order', async () => {
+  world.takeDown('cp-1')
+
+  const verdicts = listVerdicts(await observeRequiredFirst(createOptions()))
+
+  expect(verdicts).toContain('machines/reachable False')
+  expect(verdicts).toEqual(listVerdicts(await observeAndCheck(createOptions())))
+})
