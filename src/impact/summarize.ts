@@ -2,6 +2,7 @@
 
 import { groupBy } from '../base/group-by.js'
 import type { Pod } from '../client/kubernetes-pod.js'
+import { probeNamespace } from '../render/probe.js'
 import { listLostFunctions } from './cluster-functions.js'
 import type { Failure } from './failure.js'
 import { getHint, type HintContext } from './hints.js'
@@ -14,6 +15,9 @@ interface PodRecovery {
   pod: Pod
   recovery: Recovery
 }
+
+/** The test pods of quorate serve no users, and users cannot change their placement. */
+const isReportable = ({ namespace }: { namespace: string }): boolean => namespace !== probeNamespace
 
 const pickFirstToReturn = (pods: readonly PodRecovery[]): PodRecovery =>
   pods.reduce((best, other) =>
@@ -76,12 +80,13 @@ export const summarizeFailure = (
       const pods = withRecoveries(replicas.map(({ pod }) => pod))
       return summarizeWorkload(workload, pods, context) ?? []
     })
+    .filter(isReportable)
     .sort(compareLosses)
 
   const losses = {
     clusterFunctions: listLostFunctions(failure, getServiceRecovery, context),
     workloads: workloads.filter((workload) => workload.lostReplicas === workload.readyReplicas),
-    services: failure.services.map(summarizeService).sort(compareLosses),
+    services: failure.services.filter(isReportable).map(summarizeService).sort(compareLosses),
     degradedWorkloads: workloads.filter(
       (workload) => workload.lostReplicas < workload.readyReplicas,
     ),

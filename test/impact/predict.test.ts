@@ -215,6 +215,38 @@ describe('one of several replicas', () => {
   })
 })
 
+describe('the test pods of quorate', () => {
+  const namespace = 'quorate-system'
+
+  it('are not reported if they go down with the only worker', () => {
+    const probe = pod('probe', 'a1', {}, { namespace, ...ownedBy('DaemonSet', 'probe') })
+    const services = [service('probe', { app: 'probe' }, namespace), service('web')]
+
+    expect(predict([probe], { services }).severity).toBe('none')
+    expect(predict([probe, pod('web', 'a1')], { services })).toMatchObject({
+      workloads: [{ namespace: 'shop', name: 'web' }],
+      services: [{ namespace: 'shop', name: 'web' }],
+    })
+  })
+
+  it('are not reported if a replica has no other node', () => {
+    const pods = ['a1', 'a2', 'b1'].map((name) =>
+      pod('web', name, awayFrom('web', hostname), { namespace }),
+    )
+
+    expect(predict(pods)).toMatchObject({ severity: 'none', degradedWorkloads: [] })
+  })
+
+  it('still take up room on their nodes', () => {
+    const testPods = ['a2', 'b1'].map((name) =>
+      pod('probe', name, requesting({ cpu: '10m' }), { namespace }),
+    )
+    const impact = predict([pod('web', 'a1', requesting({ cpu: '2' })), ...testPods])
+
+    expect(describeFate(impact)).toBe('unschedulable insufficient-resources')
+  })
+})
+
 describe('the time of a return', () => {
   const createZone = (name: string, size: number) =>
     Array.from({ length: size }, (_, i) => node(`${name}${i + 1}`))
