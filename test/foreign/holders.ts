@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { onTestFinished } from 'vitest'
 import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 import { type Hosts, virtualIp } from './hosts.js'
 
@@ -46,6 +47,8 @@ export const watchHolders = (cluster: Hosts, machines: readonly string[]): (() =
   }
 
   const timer = setInterval(poll, 20).unref()
+  onTestFinished(() => clearInterval(timer))
+
   return () => {
     clearInterval(timer)
     poll()
