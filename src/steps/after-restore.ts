@@ -4,9 +4,9 @@
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { getLeasesPath } from '../client/kubernetes-lease.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
 import { controlPlanes, nodes } from '../model/cluster.js'
-import { requireApi } from './api-access.js'
 import type { StepContext } from './context.js'
 
 const leaderLeasePaths = ['kube-controller-manager', 'kube-scheduler'].map(
@@ -117,10 +117,12 @@ export const reconcileAfterRestore = async (
   ctx: StepContext,
   skippedMachines: readonly string[] = [],
 ): Promise<void> => {
-  const client = await requireApi(ctx)
+  await Promise.all([
+    queryApiServer(ctx, deleteStaleLeases),
+    queryApiServer(ctx, deleteBootstrapTokens),
+  ])
+  await queryApiServer(ctx, (client) => deleteRemovedNodes(ctx, client))
+  await queryApiServer(ctx, (client) => warnAboutAttachedVolumes(ctx, client))
 
-  await Promise.all([deleteStaleLeases(client), deleteBootstrapTokens(client)])
-  await deleteRemovedNodes(ctx, client)
-  await warnAboutAttachedVolumes(ctx, client)
   await restartWorkerKubelets(ctx, skippedMachines)
 }

@@ -218,10 +218,14 @@ export const declareObjects: StepWork = {
       return losses.length > 0 ? { ...status, losses } : status
     }),
   run: async (ctx) => {
-    const client = await requireApi(ctx)
     const objectSet = buildClusterObjectSet(ctx)
-    if (ctx.cluster.loadBalancer) await ensureMemberlistKey(client, objectSet.objects, ctx.signal)
-    await waitForCa(client, objectSet.objects, ctx)
+    if (ctx.cluster.loadBalancer) {
+      await queryApiServer(ctx, (client) =>
+        ensureMemberlistKey(client, objectSet.objects, ctx.signal),
+      )
+    }
+
+    await waitForCa(await requireApi(ctx), objectSet.objects, ctx)
 
     const reviews = await queryApiServer(ctx, (client) => reviewObjects(ctx, client, objectSet))
     if (!ctx.acceptLoss) {

@@ -31,6 +31,7 @@ const clusterInfoPath = '/api/v1/namespaces/kube-public/configmaps/cluster-info'
 
 /** The upload was measured at more than a minute on a control plane with one slow CPU. */
 const uploadTimeoutMs = 180_000
+const patchOptions = { deadlineMs: 15_000 }
 
 /**
  * Returns the kubeconfig of the cluster-info ConfigMap with the control plane endpoint as its
@@ -132,6 +133,33 @@ const uploadConfig = async (ctx: StepContext, machine: string): Promise<void> =>
   }
 }
 
+/**
+ * kubeadm copies the server address from admin.conf, which points to one control plane. New nodes
+ * would then depend on that machine.
+ */
+const correctClusterInfo = async (ctx: StepContext, client: KubernetesClient): Promise<void> => {
+  const kubeconfig = await findClusterInfoCorrection(ctx, client)
+  if (kubeconfig === undefined) return
+
+  await client.patch(clusterInfoPath, { data: { kubeconfig } }, patchOptions)
+}
+
+/** The digest comes last, because it marks the step as done. */
+const recordUpload = async (ctx: StepContext): Promise<void> => {
+  const configMaps = await queryApiServer(ctx, readKubeadmConfigMaps)
+  const record = buildRecordSecret(recordLocation, configMaps)
+  await applyWithRetry(await requireApi(ctx), record, ctx.signal)
+
+  const annotations = { [digestAnnotation]: await computeConfigDigest(ctx) }
+  await queryApiServer(ctx, (client) =>
+    client.patch(
+      '/api/v1/namespaces/kube-system/configmaps/kubeadm-config',
+      { metadata: { annotations } },
+      patchOptions,
+    ),
+  )
+}
+
 export const uploadKubeadmConfig: StepWork = {
   observe: (ctx) =>
     observeThroughApi(ctx, async (client) => {
@@ -149,30 +177,16 @@ export const uploadKubeadmConfig: StepWork = {
       return { state: 'done', ...effects }
     }),
   run: async (ctx) => {
-    const client = await requireApi(ctx)
+    const { host } = await requireApi(ctx)
     const candidates = controlPlanes(ctx.cluster)
-    const machine = candidates.find(({ address }) => address === client.host) ?? candidates[0]
+    const machine = candidates.find(({ address }) => address === host) ?? candidates[0]
     if (!machine) throw problemError('unexpected-step-error', { reason: 'no control plane' })
 
     const reviews = await queryApiServer(ctx, (client) => reviewConfigMaps(ctx, client, false))
     await setAsideObjects(ctx, reviews)
     await uploadConfig(ctx, machine.name)
 
-    // kubeadm copies the server address from admin.conf, which points to this control plane. New
-    // nodes would then depend on this one machine.
-    const kubeconfig = await findClusterInfoCorrection(ctx, client)
-    if (kubeconfig !== undefined) {
-      await client.patch(clusterInfoPath, { data: { kubeconfig } }, { deadlineMs: 15_000 })
-    }
-
-    const configMaps = await readKubeadmConfigMaps(client)
-    await applyWithRetry(client, buildRecordSecret(recordLocation, configMaps), ctx.signal)
-
-    const annotations = { [digestAnnotation]: await computeConfigDigest(ctx) }
-    await client.patch(
-      '/api/v1/namespaces/kube-system/configmaps/kubeadm-config',
-      { metadata: { annotations } },
-      { deadlineMs: 15_000 },
-    )
+    await queryApiServer(ctx, (client) => correctClusterInfo(ctx, client))
+    await recordUpload(ctx)
   },
 }

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { until } from '../base/until.js'
+import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isTransient } from '../client/kubernetes-error.js'
 import {
@@ -22,29 +23,40 @@ const retryIntervalMs = 300
 const isRetryable = (error: unknown): boolean => isTransient(error, 404, 409)
 
 /**
- * Applies one object with server-side apply. This is idempotent, so transient errors are retried
- * for a minute. After that, it throws the last error.
+ * Sends an idempotent request to one API server, and retries transient errors for a minute. After
+ * that, it throws the last error.
  */
-export const applyWithRetry = async (
-  client: Pick<KubernetesClient, 'apply'>,
-  object: KubernetesObject,
+export const sendWithRetry = async <T>(
+  waitsFor: string,
+  send: (options: CallOptions) => Promise<T>,
   signal?: AbortSignal,
-): Promise<void> => {
-  const apply = async (): Promise<true> => {
-    await client.apply(object, { deadlineMs: requestTimeoutMs, ...(signal ? { signal } : {}) })
-    return true
-  }
+): Promise<T> => {
+  const attempt = async (): Promise<{ response: T }> => ({
+    response: await send({ deadlineMs: requestTimeoutMs, ...(signal ? { signal } : {}) }),
+  })
 
   const retryOptions = {
-    waitsFor: `the API server to accept ${formatObjectName(object)}`,
+    waitsFor,
     everyMs: retryIntervalMs,
     withinMs: timeoutMs,
     signal,
     isTransient: isRetryable,
   }
-  await until(retryOptions, apply, (lastError) => {
+  const { response } = await until(retryOptions, attempt, (lastError) => {
     throw lastError
   })
+
+  return response
+}
+
+/** Applies one object with server-side apply, which is idempotent. */
+export const applyWithRetry = async (
+  client: Pick<KubernetesClient, 'apply'>,
+  object: KubernetesObject,
+  signal?: AbortSignal,
+): Promise<void> => {
+  const waitsFor = `the API server to accept ${formatObjectName(object)}`
+  await sendWithRetry(waitsFor, (options) => client.apply(object, options), signal)
 }
 
 /**

@@ -4,6 +4,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
+import { withEachRequestTimingOut } from './slow-api.js'
 
 const cluster = defaultCluster()
 const { address, port } = cluster.endpoint
@@ -49,6 +50,16 @@ const setUp = () => {
 
   return { ctx, configMaps }
 }
+
+it('stores the configuration, whichever request times out', () =>
+  withEachRequestTimingOut(async (wrapClient) => {
+    const { ctx } = setUp()
+    const slowClient = wrapClient(await ctx.api(0))
+
+    await uploadKubeadmConfig.run({ ...ctx, api: async () => slowClient }, '')
+
+    expect(await uploadKubeadmConfig.observe(ctx, '')).toEqual({ state: 'done' })
+  }))
 
 describe('the ConfigMap cluster-info', () => {
   it('names the endpoint, because new nodes must not depend on one control plane', async () => {

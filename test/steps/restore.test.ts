@@ -3,12 +3,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
-import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import { reconcileAfterRestore } from '../../src/steps/after-restore.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { demo } from '../demo.js'
+import { withEachRequestTimingOut } from './slow-api.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
@@ -103,42 +103,44 @@ describe('the data of a machine', () => {
   })
 })
 
-it('a restored cluster loses the nodes of previous machines, but none that joined without quorate', async () => {
-  const node = (name: string, manager: string, operation = 'Apply') => ({
-    metadata: { name, managedFields: [{ manager, operation }] },
-  })
+it('a restored cluster loses the nodes of previous machines, but none that joined without quorate, whichever request times out', () =>
+  withEachRequestTimingOut(async (wrapClient) => {
+    const node = (name: string, manager: string, operation = 'Apply') => ({
+      metadata: { name, managedFields: [{ manager, operation }] },
+    })
 
-  const lists: Record<string, unknown[]> = {
-    '/api/v1/nodes': [
-      node('cp-1', 'quorate'),
-      node('former', 'quorate'),
-      node('gpu', 'kubelet', 'Update'),
-      node('own', 'quorate', 'Update'),
-    ],
-    '/api/v1/namespaces/kube-system/secrets': [{ metadata: { name: 'bootstrap-token-abc' } }],
-    '/apis/storage.k8s.io/v1/volumeattachments': [{ metadata: { name: 'v' } }],
-  }
+    const lists: Record<string, unknown[]> = {
+      '/api/v1/nodes': [
+        node('cp-1', 'quorate'),
+        node('former', 'quorate'),
+        node('gpu', 'kubelet', 'Update'),
+        node('own', 'quorate', 'Update'),
+      ],
+      '/api/v1/namespaces/kube-system/secrets': [{ metadata: { name: 'bootstrap-token-abc' } }],
+      '/apis/storage.k8s.io/v1/volumeattachments': [{ metadata: { name: 'v' } }],
+    }
 
-  const [deleted, notes, restarted]: [string[], string[], string[]] = [[], [], []]
-  const client = {
-    list: async (path: string) => ({ items: lists[path] ?? [] }),
-    find: async () => undefined,
-    delete: async (path: string) => deleted.push(path),
-  } as unknown as KubernetesClient
+    const [deleted, notes, restarted]: [string[], string[], string[]] = [[], [], []]
+    const client = wrapClient({
+      list: async (path: string) => ({ items: lists[path] ?? [] }),
+      find: async () => undefined,
+      delete: async (path: string) => deleted.push(path),
+    })
 
-  const ctx = {
-    cluster: demo,
-    api: async () => client,
-    emit: ({ text }: { text: string }) => notes.push(text),
-    fleet: { machine: (name: string) => ({ exec: async () => restarted.push(name) }) },
-  } as unknown as StepContext
+    const ctx = {
+      cluster: demo,
+      api: async () => client,
+      resetApiClient: () => {},
+      emit: ({ text }: { text: string }) => notes.push(text),
+      fleet: { machine: (name: string) => ({ exec: async () => restarted.push(name) }) },
+    } as unknown as StepContext
 
-  await reconcileAfterRestore(ctx, ['w-2'])
+    await reconcileAfterRestore(ctx, ['w-2'])
 
-  expect(deleted.filter((path) => !path.includes('leases')).sort()).toEqual([
-    '/api/v1/namespaces/kube-system/secrets/bootstrap-token-abc',
-    '/api/v1/nodes/former',
-  ])
-  expect(notes.join()).toMatch(/gpu, own joined without quorate.*1 volumes/s)
-  expect(restarted).toEqual(['w-1'])
-})
+    expect(deleted.filter((path) => !path.includes('leases')).sort()).toEqual([
+      '/api/v1/namespaces/kube-system/secrets/bootstrap-token-abc',
+      '/api/v1/nodes/former',
+    ])
+    expect(notes.join()).toMatch(/gpu, own joined without quorate.*1 volumes/s)
+    expect(restarted).toEqual(['w-1'])
+  }))

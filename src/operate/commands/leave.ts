@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { discardError } from '../../base/trace.js'
+import { queryApiServer } from '../../drain/access.js'
 import { listHostedClusters, removeHosted } from '../../features/hosted/operate/remove.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -106,8 +107,9 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
  * not respond.
  */
 const requireNoHostedClusters = async ({ cluster, ctx }: Session): Promise<void> => {
-  const client = await ctx.api(3000)
-  const guests = client ? await listHostedClusters(client) : []
+  if (!(await ctx.api(3000))) return
+
+  const guests = await queryApiServer(ctx, listHostedClusters)
   if (guests.length > 0) {
     throw problemError('hosts-have-hosted-clusters', {
       cluster: cluster.name,

@@ -9,7 +9,7 @@ import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { Difference, Edit } from '../../model/plan.js'
 import type { StepContext } from '../context.js'
 import { findMismatchedField } from '../mismatched-field.js'
-import { applyInWaves, applyWithRetry } from '../server-side-apply.js'
+import { applyInWaves, applyWithRetry, sendWithRetry } from '../server-side-apply.js'
 import type { StepStatus } from '../step.js'
 import {
   type FieldPath,
@@ -260,7 +260,12 @@ export const applyReviewedObjects = async (
   await applyInWaves(client, objects, ctx.signal, beforeDeployments)
 
   // Merge into the existing record, because the step may apply only some of its objects.
-  const record = await readRecord(client, recordLocation)
+  const record = await sendWithRetry(
+    `the API server to return Secret ${recordLocation.namespace}/${recordLocation.name}`,
+    (options) => readRecord(client, recordLocation, options),
+    ctx.signal,
+  )
+
   for (const { desired } of reviews) record.set(getObjectKey(desired), toRecordedObject(desired))
   await applyWithRetry(client, buildRecordSecret(recordLocation, [...record.values()]), ctx.signal)
 }

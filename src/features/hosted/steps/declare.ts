@@ -18,13 +18,14 @@ import {
   observeReviewedObjects,
   reviewObjects,
 } from '../../../steps/edits/managed-objects.js'
+import { sendWithRetry } from '../../../steps/server-side-apply.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { guestRouteFiles, guestUnit, renderGuestRoutesCheck } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 import { hostedObjects } from '../render/objects.js'
+import { queryHost } from './host-api.js'
 import { onHostNodes, requireHostAccess } from './host-nodes.js'
 
-const queryTimeoutMs = 5000
 /** Long enough for terminating API servers, which have one minute for in-flight requests. */
 const namespaceDeletionMs = 150_000
 
@@ -168,16 +169,19 @@ const translateServiceError = (ctx: StepContext, error: unknown): unknown => {
  */
 export const declareHosted: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
-    const client = await requireHostAccess(ctx).api(2000)
-    if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
+    if (!(await requireHostAccess(ctx).api(2000))) {
+      return { state: 'todo', reason: 'the host cluster does not respond' }
+    }
 
     const objectSet = await buildHostedObjectSet(ctx)
     if (!objectSet) return { state: 'todo', reason: 'certificates are not issued yet' }
 
-    const reviews = await reviewObjects(ctx, client, objectSet)
-    return reviews.some(({ live }) => isTerminating(live))
-      ? { state: 'todo', reason: 'its objects are being deleted' }
-      : observeReviewedObjects(client, reviews)
+    return queryHost<StepStatus>(ctx, async (client) => {
+      const reviews = await reviewObjects(ctx, client, objectSet)
+      return reviews.some(({ live }) => isTerminating(live))
+        ? { state: 'todo', reason: 'its objects are being deleted' }
+        : observeReviewedObjects(client, reviews)
+    })
   },
   run: async (ctx) => {
     const client = await connectToHostApi(ctx, 30_000)
@@ -190,7 +194,11 @@ export const declareHosted: StepWork = {
     let namespace: KubernetesObject | undefined
 
     const isFree = async (): Promise<true | undefined> => {
-      namespace = await client.find(path, { deadlineMs: queryTimeoutMs })
+      namespace = await sendWithRetry(
+        'the API of the host cluster',
+        (options) => client.find(path, options),
+        ctx.signal,
+      )
       return isTerminating(namespace) ? undefined : true
     }
 
@@ -210,12 +218,8 @@ export const declareHosted: StepWork = {
     })
 
     try {
-      await applyReviewedObjects(
-        ctx,
-        client,
-        objectSet.record,
-        await reviewObjects(ctx, client, objectSet),
-      )
+      const reviews = await queryHost(ctx, (client) => reviewObjects(ctx, client, objectSet))
+      await applyReviewedObjects(ctx, client, objectSet.record, reviews)
     } catch (error) {
       throw translateServiceError(ctx, error)
     }

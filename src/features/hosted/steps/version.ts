@@ -2,7 +2,6 @@
 
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { isTransient } from '../../../client/kubernetes-error.js'
 import { compareVersions } from '../../../config/version-change.js'
 import { problemError } from '../../../model/problem.js'
 import { toPodFacts } from '../../../observe/objects.js'
@@ -16,49 +15,12 @@ import type { StepWork } from '../../../steps/step.js'
 import { type HostedComponent, hostedComponents, hostedNamespace } from '../render/names.js'
 import { hostedDigest, renderVersionedContainer } from '../render/objects.js'
 import { buildHostedObjectSet } from './declare.js'
+import { queryHost } from './host-api.js'
 import { listReadyHostNodes, requireHostAccess } from './host-nodes.js'
 
 /** One pod needs up to a minute to finish its requests, and up to four to start. */
 const podTimeoutMs = 360_000
-/** The API servers of the host cluster may restart meanwhile. */
-const hostTimeoutMs = 60_000
 const everyMs = 1000
-
-/**
- * Queries the host cluster, and retries while no API server responds. Throws
- * host-cluster-unreachable, or the error of the last response.
- */
-const queryHost = <T extends object>(
-  ctx: StepContext,
-  request: (client: KubernetesClient) => Promise<T>,
-): Promise<T> => {
-  const host = requireHostAccess(ctx)
-
-  const query = async (): Promise<T | undefined> => {
-    const client = await host.api(5000)
-    return client && request(client)
-  }
-
-  return until(
-    {
-      waitsFor: `the API of the host cluster ${host.cluster.name}`,
-      everyMs,
-      withinMs: hostTimeoutMs,
-      signal: ctx.signal,
-      isTransient,
-    },
-    query,
-    (lastError) => {
-      throw (
-        lastError ??
-        problemError('host-cluster-unreachable', {
-          host: host.cluster.name,
-          seconds: hostTimeoutMs / 1000,
-        })
-      )
-    },
-  )
-}
 
 interface HostedPod {
   component: HostedComponent
@@ -210,11 +172,13 @@ export const changeHostedVersion: StepWork = {
   observe: async (ctx) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const client = await requireHostAccess(ctx).api(5000)
-    if (!client) return { state: 'todo', reason: 'the host cluster does not respond' }
+    if (!(await requireHostAccess(ctx).api(5000))) {
+      return { state: 'todo', reason: 'the host cluster does not respond' }
+    }
 
     const desired = ctx.cluster.kubernetesVersion
-    const outdatedPod = (await listHostedPods(ctx, client)).find((pod) => pod.version !== desired)
+    const pods = await queryHost(ctx, (client) => listHostedPods(ctx, client))
+    const outdatedPod = pods.find((pod) => pod.version !== desired)
     return outdatedPod
       ? {
           state: 'todo',

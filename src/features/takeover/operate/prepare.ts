@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises'
 import { hostname, userInfo } from 'node:os'
 import { replaceFile } from '../../../base/atomic-file.js'
 import { discardError } from '../../../base/trace.js'
+import { queryApiServer } from '../../../drain/access.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import { createTarget } from '../../../operate/access/cluster-target.js'
 import { openSession } from '../../../operate/access/session.js'
@@ -9,7 +10,6 @@ import { isWorkerOnly } from '../../../operate/change/baseline.js'
 import type { CommandOptions } from '../../../operate/options.js'
 import { writeKubeconfig } from '../../../operate/reconcile/plan/build.js'
 import { writeApplied } from '../../../operate/state/applied.js'
-import { requireApi } from '../../../steps/api-access.js'
 import { readOriginalDigests } from '../steps/original-files.js'
 import { readOriginalObjects } from '../steps/original-objects.js'
 import { saveTakeover, type Takeover } from './record.js'
@@ -45,7 +45,7 @@ export const prepareTakeover = async (
     await saveTakeover(state, {
       v: 1,
       machines,
-      objects: await readOriginalObjects(ctx, await requireApi(ctx)),
+      objects: await queryApiServer(ctx, (client) => readOriginalObjects(ctx, client)),
     })
 
     await writeKubeconfig(session, undefined)

@@ -1,8 +1,8 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import { queryApiServer } from '../../../drain/access.js'
 import type { Target } from '../../../operate/access/cluster-target.js'
 import { withSession } from '../../../operate/access/find-target.js'
 import type { CommandOptions } from '../../../operate/options.js'
-import { requireApi } from '../../../steps/api-access.js'
 import { needsKeptProxy } from '../model.js'
 
 /**
@@ -19,9 +19,7 @@ export const keepsProxyMode = async (target: Target, options: CommandOptions): P
   if (!target.cluster.keep?.kubeProxy) return false
   if (needsKeptProxy(target.cluster)) return true
 
-  const isCalico = await withSession(target, options, async ({ ctx }) =>
-    hasCalico(await requireApi(ctx)),
-  )
+  const isCalico = await withSession(target, options, ({ ctx }) => queryApiServer(ctx, hasCalico))
   if (isCalico) {
     const text =
       'kube-proxy keeps its mode because of Calico. When Calico uses nftables, you can remove spec.keep.kubeProxy'
