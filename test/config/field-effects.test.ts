@@ -532,7 +532,7 @@ const collectDeclaredObjects = async (ctx: StepContext): Promise<unknown[]> => {
   const fakeContext = {
     ...ctx,
     api: async () => client,
-    host: { api: async () => client },
+    host: { cluster: { name: 'host' }, api: async () => client },
   } as unknown as StepContext
 
   for (const step of [
