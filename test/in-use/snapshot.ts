@@ -1,3 +1,4 @@
+import { expect, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { sha256 } from '../../src/base/sha256.js'
 import { formatObjectName } from '../../src/client/kubernetes-object.js'
@@ -5,6 +6,8 @@ import { diffLines } from '../../src/steps/edits/compare.js'
 
 /** The content of objects or files, by name. */
 export type Snapshot = Map<string, string>
+
+type Kubectl = (...args: string[]) => Promise<string>
 
 /** Kubernetes changes these by itself. */
 const volatile =
@@ -25,13 +28,32 @@ const renderDeclaredState = ({
     ...(rest.kind === 'Secret' ? { data: sha256(JSON.stringify(rest.data ?? {})) } : {}),
   })
 
+/** The lifetime of the token that guest/steps/record-kubeadm.sh creates. */
+const tokenLifetimeMs = 1000
+
+const listExpiringTokens = async (kubectl: Kubectl): Promise<string[]> => {
+  const selector = '--field-selector=type=bootstrap.kubernetes.io/token'
+  const { items } = JSON.parse(
+    await kubectl('get', 'secrets', '--namespace=kube-system', selector, '-o', 'json'),
+  )
+
+  return items
+    .filter(({ data }) => data.expiration !== undefined)
+    .filter(({ data }) => Date.parse(atob(data.expiration)) <= Date.now() + tokenLifetimeMs)
+    .map(formatObjectName)
+}
+
 /**
  * The objects of every kind that the cluster has, without their status. `kubectl` returns the
  * output of that command.
  */
-export const snapshotObjects = async (
-  kubectl: (...args: string[]) => Promise<string>,
-): Promise<Snapshot> => {
+export const snapshotObjects = async (kubectl: Kubectl): Promise<Snapshot> => {
+  // The controller manager deletes expired tokens. After a restart, it first waits for its Lease.
+  await vi.waitFor(async () => expect(await listExpiringTokens(kubectl)).toEqual([]), {
+    timeout: 60_000,
+    interval: 1000,
+  })
+
   const kinds = (await kubectl('api-resources', '--verbs=list', '-o', 'name'))
     .split('\n')
     .filter((kind) => kind && !volatile.test(kind))
