@@ -18,6 +18,13 @@ const mountFullDisk = (directory: string, size: string, copy = 'true'): string =
   `mkdir -p /mnt/disk; mount -t tmpfs -o size=${size},mode=700 tmpfs /mnt/disk
   (cd ${directory}; ${copy}); ${fill('/mnt/disk')}; mount --bind /mnt/disk ${directory}; umount /mnt/disk`
 
+/**
+ * The WAL loses its preallocated space, so that writes fail. The database must have no holes: etcd
+ * maps it into memory, and on a full tmpfs, unlike on a disk, reading a hole raises SIGBUS.
+ */
+const copyEtcdData = `cp -a --sparse=always member /mnt/disk
+  cp -a --sparse=never member/snap/db /mnt/disk/member/snap/db`
+
 const addFlag = (component: string, flag: string): string =>
   `sed -i '/- ${component}$/a\\    - ${flag}' ${manifests}/${component}.yaml`
 
@@ -188,7 +195,7 @@ export const breakages: readonly Breakage[] = [
     title: 'etcd: full disk',
     machine: 'cp-2',
     script: `echo 'tmpfs /var/lib/etcd tmpfs size=1g 0 0' >> /etc/fstab
-      ${whileEtcdIsDown(mountFullDisk('/var/lib/etcd', '200m', 'cp -a --sparse=always member /mnt/disk'))}`,
+      ${whileEtcdIsDown(mountFullDisk('/var/lib/etcd', '200m', copyEtcdData))}`,
     cause:
       /etcd .*disk of \/var\/lib\/etcd is full.*\n +log: .*(no space left|failed to repair WAL)/,
     owner: freeSpace('rm /var/lib/etcd/ballast; mount -o remount,size=1g /var/lib/etcd'),
