@@ -10,7 +10,12 @@ export interface HopelessOptions {
 
 /** Most waits are over by then, and cost nothing more. */
 const firstPollMs = 6000
-const pollIntervalMs = 3000
+const minPauseMs = 3000
+const maxPauseMs = 30_000
+
+/** A search reads logs, so on a slow machine it competes with what the wait is for. */
+const getPauseMs = (searchMs: number): number =>
+  Math.min(maxPauseMs, Math.max(minPauseMs, 4 * searchMs))
 
 /**
  * Runs `wait`, and meanwhile looks for evidence that it is in vain. Then it aborts the signal of
@@ -27,9 +32,10 @@ export const unlessHopeless = async <T>(
   const search = async (): Promise<void> => {
     await clock.sleep(firstPollMs, signal)
     while (!signal.aborted) {
+      const startedMs = clock.nowMs()
       finalError = await findError().catch(discardError)
       if (finalError) controller.abort(finalError)
-      else await clock.sleep(pollIntervalMs, signal)
+      else await clock.sleep(getPauseMs(clock.nowMs() - startedMs), signal)
     }
   }
   search().catch(discardError)

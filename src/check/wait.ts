@@ -18,6 +18,7 @@ import {
 } from '../observe/parts.js'
 import { groupByRootCause } from './causes.js'
 import type { Check } from './check.js'
+import { getPollPace } from './poll-pace.js'
 import { listRequiredChecks, selectChecks } from './registry.js'
 
 export interface WaitOptions {
@@ -96,13 +97,13 @@ class CheckPoller {
   readonly #nextPollAtMs = new Map<Part, number>()
   readonly #partsInFlight = new Set<Part>()
   readonly #seenFingerprints = new Set<string>()
+  readonly #startedMs = performance.now()
   #progressAtMs = 0
   #wake: () => void = () => {}
   #failure: unknown
 
   constructor(
     private readonly checks: readonly Check[],
-    private readonly collect: (part: Part) => Promise<PartObservation>,
     private readonly ctx: PartContext,
     private readonly options: Required<WaitOptions>,
   ) {}
@@ -132,19 +133,18 @@ class CheckPoller {
   }
 
   /** Progress extends the deadline, up to `longestMs` after the start. */
-  #getEndMs(startedMs: number): number {
+  #getEndMs(): number {
     const { deadlineMs, longestMs } = this.options
-    const extendedEndMs = Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs)
-    return Math.max(startedMs + deadlineMs, extendedEndMs)
+    const extendedEndMs = Math.min(this.#progressAtMs + deadlineMs, this.#startedMs + longestMs)
+    return Math.max(this.#startedMs + deadlineMs, extendedEndMs)
   }
 
   /** Returns whether all checks passed before the deadline. */
   run(): Promise<boolean> {
-    const startedMs = performance.now()
     const waitsFor = (): string => this.#describePending()
-    const withinMs = (): number => this.#getEndMs(startedMs) - startedMs
+    const withinMs = (): number => this.#getEndMs() - this.#startedMs
 
-    return whileWaiting({ waitsFor, withinMs }, () => this.#pollUntilEnd(startedMs))
+    return whileWaiting({ waitsFor, withinMs }, () => this.#pollUntilEnd())
   }
 
   #describePending(): string {
@@ -152,7 +152,7 @@ class CheckPoller {
     return cause ? `the check ${cause.result.id} (${cause.result.evidence})` : 'the health checks'
   }
 
-  async #pollUntilEnd(startedMs: number): Promise<boolean> {
+  async #pollUntilEnd(): Promise<boolean> {
     let allPassedAtMs: number | undefined
 
     for (;;) {
@@ -170,7 +170,7 @@ class CheckPoller {
           : this.#listStale(allPassedAtMs)
       if (pending.length === 0 && checksToPoll.length === 0) return true
 
-      const endMs = this.#getEndMs(startedMs)
+      const endMs = this.#getEndMs()
       if (nowMs >= endMs) return false
 
       const parts = new Set(checksToPoll.flatMap((check) => [...check.needs, ...check.uses]))
@@ -196,8 +196,9 @@ class CheckPoller {
   #poll(part: Part): void {
     this.#partsInFlight.add(part)
     const startedMs = performance.now()
+    const pace = getPollPace(part, startedMs - this.#startedMs)
 
-    this.collect(part)
+    observePart(part, this.ctx, pace.extraDeadlineMs)
       .then((observation) => {
         this.#observations.set(part, observation)
         this.#evaluateChecks(part)
@@ -212,7 +213,7 @@ class CheckPoller {
         // Collecting takes longer on a busy computer. The pause grows with it, so that checks do
         // not add to the load.
         const afterIntervalMs = startedMs + pollIntervals[part] * this.options.everyMs
-        const afterBackoffMs = endedMs + (endedMs - startedMs) / 2
+        const afterBackoffMs = endedMs + pace.getPauseMs(endedMs - startedMs)
         this.#nextPollAtMs.set(part, Math.max(afterIntervalMs, afterBackoffMs))
 
         this.#wake()
@@ -307,8 +308,7 @@ export const waitForChecks = async (
 
   try {
     const partContext = buildPartContext({ deadlineMs: 1500, ...ctx, signal }, connections)
-    const collect = (part: Part): Promise<PartObservation> => observePart(part, partContext)
-    const poller = new CheckPoller(checks, collect, partContext, { ...defaults, ...options })
+    const poller = new CheckPoller(checks, partContext, { ...defaults, ...options })
     const ok = await poller.run()
 
     const resultsById = new Map(poller.results.map((result) => [result.id, result]))

@@ -486,18 +486,24 @@ const getPartTimeoutMs = (part: Part, { machines }: Cluster): number => {
 
 /**
  * Observes one part. If it could not be observed, the reason is in `unseen`. Throws only the reason
- * of the caller's signal.
+ * of the caller's signal. `extraDeadlineMs` extends each request, and the whole part in proportion.
  */
-export const observePart = async (part: Part, ctx: PartContext): Promise<PartObservation> => {
+export const observePart = async (
+  part: Part,
+  ctx: PartContext,
+  extraDeadlineMs = 0,
+): Promise<PartObservation> => {
+  const deadlineMs = ctx.deadlineMs + extraDeadlineMs
+
   // Every request has its own deadline. This one limits the whole part if a deadline is missing.
   let timer: NodeJS.Timeout | undefined
   const timeout = new Promise<never>((_, reject) => {
-    const limitMs = getPartTimeoutMs(part, ctx.cluster)
+    const limitMs = Math.round(getPartTimeoutMs(part, ctx.cluster) * (deadlineMs / ctx.deadlineMs))
     timer = setTimeout(() => reject(new Error(`not seen within ${limitMs / 1000} s`)), limitMs)
   })
 
   try {
-    return await Promise.race([partCollectors[part](ctx), timeout])
+    return await Promise.race([partCollectors[part]({ ...ctx, deadlineMs }), timeout])
   } catch (error) {
     if (ctx.signal?.aborted) throw ctx.signal.reason
     return { unseen: { [part]: describeError(error) } }

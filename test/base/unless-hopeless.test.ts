@@ -26,3 +26,21 @@ it('does not search once the wait is over', async () => {
   await setImmediate()
   expect(searches).toBe(0)
 })
+
+it('pauses longer after a slow search, up to a limit', async () => {
+  const durationsMs = [100, 2000, 12_000]
+  const pausesMs = []
+  let nowMs = 0
+
+  const steppedClock = { nowMs: () => nowMs, sleep: async (ms) => pausesMs.push(ms) }
+  const findError = async () => {
+    if (durationsMs.length === 0) return new Error('final')
+
+    nowMs += durationsMs.shift()
+    return undefined
+  }
+
+  const waiting = unlessHopeless({ findError, clock: steppedClock }, waitForAbort)
+  await expect(waiting).rejects.toThrow('final')
+  expect(pausesMs).toEqual([6000, 3000, 8000, 30_000])
+})

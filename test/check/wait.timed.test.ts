@@ -3,6 +3,7 @@ import { listChecks, listRequiredChecks } from '../../src/check/registry.js'
 import { checkCluster, checkUntilStable } from '../../src/check/run-checks.js'
 import { type WaitOptions, waitForChecks } from '../../src/check/wait.js'
 import type { CheckResult } from '../../src/model/check.js'
+import { problemError } from '../../src/model/problem.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
 import { SimulatedCluster } from './support/simulated-cluster.js'
@@ -378,6 +379,33 @@ describe('waiting', () => {
     )
 
     expect([ok, changes]).toEqual([false, 3])
+  })
+
+  it('gives a machine more time that keeps missing its deadline', async () => {
+    const clock = stopClock()
+    const timeoutsMs = []
+
+    const slowMachine = {
+      name: 'cp-1',
+      sh: async (script, { timeoutMs }) => {
+        timeoutsMs.push(timeoutMs)
+        if (timeoutMs > 4000) return world.fleet.machine('cp-1').sh(script)
+
+        clock.step(31_000)
+        throw problemError('command-timed-out', { command: 'facts', timeoutMs })
+      },
+    }
+    const machine = (name) => (name === 'cp-1' ? slowMachine : world.fleet.machine(name))
+
+    const { ok } = await waitForChecks(
+      {
+        ...context({ only: ['machines/reachable'], deadlineMs: 1500 }),
+        fleet: { ...world.fleet, machine },
+      },
+      { deadlineMs: 120_000 },
+    )
+
+    expect([ok, timeoutsMs]).toEqual([true, [1500, 3000, 4500]])
   })
 
   it('ends at the deadline with a result for every check', async () => {
