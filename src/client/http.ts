@@ -8,6 +8,7 @@ import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { whileWaiting } from '../base/waiting.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
+import { DefaultDeadline } from './default-deadline.js'
 import { describeRequest, traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
 
@@ -72,12 +73,15 @@ const encodeBody = (body: unknown): string | Uint8Array | undefined =>
  */
 export class HttpClient {
   readonly #agent: EndpointAgent
+  readonly #defaultDeadline: DefaultDeadline
   readonly endpoint: string
 
   constructor(
     readonly target: Endpoint,
     readonly deadlineMs = 5000,
+    slowDeadlineMs = deadlineMs,
   ) {
+    this.#defaultDeadline = new DefaultDeadline(deadlineMs, slowDeadlineMs)
     this.#agent = new EndpointAgent(target)
     this.endpoint = `${target.host}:${target.port}`
   }
@@ -92,6 +96,18 @@ export class HttpClient {
   }
 
   async request(options: HttpRequest): Promise<HttpResponse> {
+    if (options.deadlineMs !== undefined) return await this.#requestOrRepeat(options)
+
+    const deadlineMs = this.#defaultDeadline.currentMs
+    try {
+      return await this.#requestOrRepeat({ ...options, deadlineMs })
+    } catch (error) {
+      this.#defaultDeadline.recordFailure(error)
+      throw error
+    }
+  }
+
+  async #requestOrRepeat(options: HttpRequest): Promise<HttpResponse> {
     const repeatable = options.repeatable ?? (options.method === 'GET' || options.method === 'HEAD')
     try {
       return await this.#requestOnce(options)

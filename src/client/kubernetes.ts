@@ -29,6 +29,8 @@ export interface KubernetesTarget {
   dial: Dial
   /** Deadline for calls without their own; default 5,000. */
   deadlineMs?: number
+  /** Replaces `deadlineMs` for a minute after the server has missed it. Default: the same. */
+  slowDeadlineMs?: number
 }
 
 const patchTypes = {
@@ -59,7 +61,11 @@ export class KubernetesClient {
       : { tls }
 
     this.#target = target
-    this.#http = new HttpClient({ host, port, dial, serverName, ...login }, target.deadlineMs)
+    this.#http = new HttpClient(
+      { host, port, dial, serverName, ...login },
+      target.deadlineMs,
+      target.slowDeadlineMs,
+    )
     this.host = host
     this.port = port
     this.endpoint = this.#http.endpoint

@@ -147,6 +147,7 @@ export const openConnections = ({
         tls: adminTls,
         dial,
         deadlineMs: 2000,
+        slowDeadlineMs: 10_000,
       }),
     ]),
   )

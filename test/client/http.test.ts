@@ -324,6 +324,25 @@ describe('phases', () => {
     expect(await call).toMatchObject({ phase: 'first-byte', outcome: 'unknown', timedOut: true })
   })
 
+  it('first-byte: a slow server gets more time after it has missed the default deadline', async () => {
+    stopClock()
+    const port = await listen(
+      tlsServer((_request, response) => {
+        vi.advanceTimersByTime(3000)
+        response.end()
+      }),
+    )
+    const http = new HttpClient(createClient(port).http.target, 2000, 10_000)
+    cleanups.push(() => http.close())
+    const get = (options = {}) => http.request({ method: 'GET', path: '/', ...options })
+
+    // A request with its own deadline neither extends the default one, nor is extended.
+    await expect(get({ deadlineMs: 1500 })).rejects.toThrow('within 1500 ms')
+    await expect(get()).rejects.toThrow('within 2000 ms')
+    await expect(get()).resolves.toMatchObject({ status: 200 })
+    await expect(get({ deadlineMs: 1500 })).rejects.toThrow('within 1500 ms')
+  })
+
   it('body: the response stalls, or the connection is closed in the middle', async () => {
     stopClock()
     const port = await listen(
