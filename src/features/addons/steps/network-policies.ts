@@ -9,22 +9,27 @@ import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { policyEnforcer, policyRules } from '../render/network-policies.js'
+import { getAddonOwner } from './owners.js'
 
 const hasEnforcer = (objects: readonly KubernetesObject[]): boolean =>
   objects.some((object) => formatObjectName(object) === formatObjectName(policyEnforcer))
 
 /**
  * The NetworkPolicies that have had no effect so far, and begin to drop connections if these
- * objects are added.
+ * objects are added. While the change runs, those of add-ons are left out, because the same change
+ * may have just created them.
  */
 export const findPolicyLosses = async (
   client: KubernetesClient,
   added: readonly KubernetesObject[],
+  moment: 'plan' | 'run',
 ): Promise<Loss[]> => {
   if (!hasEnforcer(added)) return []
 
   const { items } = await client.list('/apis/networking.k8s.io/v1/networkpolicies')
-  return items.map(({ metadata }) => {
+  const policies = moment === 'plan' ? items : items.filter((policy) => !getAddonOwner(policy))
+
+  return policies.map(({ metadata }) => {
     const application = `NetworkPolicy ${metadata.namespace}/${metadata.name}`
     const data = { application, namespace: metadata.namespace ?? '', name: metadata.name }
     return { loses: 'connections', application, problem: problem('policy-takes-effect', data) }

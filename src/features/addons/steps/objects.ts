@@ -64,6 +64,7 @@ export interface AddonObjectSet {
   findLossesFromAdding?(
     client: KubernetesClient,
     added: readonly KubernetesObject[],
+    moment: 'plan' | 'run',
   ): Promise<Loss[]>
   /**
    * Removes what previous objects have left on the nodes. They are still recorded then, so an
@@ -157,6 +158,21 @@ const reviewSet = async (
   return { ...departure, reviews, record, previous, kept, arriving, runs, complete, losses }
 }
 
+const findAdditionLosses = async (
+  ctx: StepContext,
+  client: KubernetesClient,
+  set: AddonObjectSet,
+  { reviews, record }: Pick<SetReview, 'reviews' | 'record'>,
+  moment: 'plan' | 'run',
+): Promise<Loss[]> => {
+  const added = reviews
+    .filter(({ live, desired }) => !live && !record.has(getObjectKey(desired)))
+    .map(({ desired }) => desired)
+  if (!set.findLossesFromAdding || added.length === 0 || !(await ctx.inService())) return []
+
+  return set.findLossesFromAdding(client, added, moment)
+}
+
 const observeObjects = async (
   ctx: StepContext,
   client: KubernetesClient,
@@ -178,14 +194,7 @@ const observeObjects = async (
       }),
     )
 
-  const added = reviews
-    .filter(({ live, desired }) => !live && !record.has(getObjectKey(desired)))
-    .map(({ desired }) => desired)
-
-  // Only checked for the plan: while the step runs, the same change's manifests add their objects.
-  if (set.findLossesFromAdding && added.length > 0 && (await ctx.inService())) {
-    losses.push(...(await set.findLossesFromAdding(client, added)))
-  }
+  losses.push(...(await findAdditionLosses(ctx, client, set, { reviews, record }, 'plan')))
 
   const [firstRemoved] = [...leaving, ...previous]
   const reason =
@@ -297,7 +306,12 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
         ctx.signal,
       )
 
-    requireLossesAccepted(ctx, losses)
+    // The plan has no losses if no API server responded at that time.
+    const additionLosses = await queryApiServer(ctx, (client) =>
+      findAdditionLosses(ctx, client, set, { reviews, record }, 'run'),
+    )
+    requireLossesAccepted(ctx, [...losses, ...additionLosses])
+
     await setAsideObjects(ctx, reviews)
     await changeBrokenWebhooks(ctx, set.name, [
       ...reviews.map(({ live, applied }) => ({ live, desired: applied })),

@@ -7,6 +7,7 @@ export const createAddonContext = (server, addons, overrides = {}) => ({
   fleet: fakeFleet(demo.machines),
   api: async () => server.client,
   resetApiClient: () => {},
+  inService: async () => true,
   emit: () => {},
   ...overrides,
 })
