@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { describeUnreadyAddons } from '../../../../src/features/addons/observe.js'
 import { builtInObjects } from '../../../../src/features/addons/render/built-in.js'
+import { policyEnforcer } from '../../../../src/features/addons/render/network-policies.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../../../src/features/addons/steps/sets.js'
 import { nodes } from '../../../../src/model/cluster.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
@@ -272,16 +273,28 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect(await listLosses(enabled)).toEqual([])
 
       const metadata = { name: 'deny', namespace: 'default' }
-      await server.client.create({
+      const policy = {
         apiVersion: 'networking.k8s.io/v1',
         kind: 'NetworkPolicy',
         metadata,
         spec: { podSelector: {} },
-      })
+      }
+      await server.client.create(policy)
 
       expect(await listLosses(enabled)).toEqual(['NetworkPolicy default/deny'])
       expect(await listLosses({ ...enabled, inService: async () => false })).toEqual([])
       expect(await listLosses(ctx({ metricsServer: true }, overrides))).toEqual([])
+
+      // The step refuses by itself, because the API may not have responded during the plan.
+      const refusal = await catchProblem(reconcileBuiltIn.run(enabled, ''))
+      expect(refusal.code).toBe(problemCodes['policy-takes-effect'])
+      expect(await exists(policyEnforcer)).toBe(false)
+      expect(await listLosses(enabled)).toEqual(['NetworkPolicy default/deny'])
+
+      // A policy of the same change does not stop it.
+      await server.client.delete(await server.client.getObjectPath(policy))
+      await apply(withObjects([policy]))
+
       // No pod runs here.
       expect((await catchProblem(reconcileBuiltIn.run(enabled, ''))).code).toBe(
         problemCodes['addon-not-ready'],
