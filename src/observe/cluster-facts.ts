@@ -2,7 +2,7 @@
 // parts.ts), and merged into `Observed` (machines and core components) and `Live` (all further
 // facts). `unseen` has the error of each part that could not be collected.
 
-import { setMaxListeners } from 'node:events'
+import { createSharedSignal } from '../base/shared-signal.js'
 import type { TlsIdentity } from '../client/transport.js'
 import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, hasVirtualIp } from '../model/cluster.js'
@@ -42,13 +42,6 @@ export const emptyObserved = (cluster: string): Observed => ({
   pods: [],
 })
 
-/** One signal aborts many calls at once, so Node's warning about a listener leak does not apply. */
-const withoutListenerLimit = (signal: AbortSignal): AbortSignal => {
-  const derivedSignal = AbortSignal.any([signal])
-  setMaxListeners(0, derivedSignal)
-  return derivedSignal
-}
-
 /**
  * All machines are queried at once, so in a large cluster the responses queue up locally, and
  * deadlines must allow for that.
@@ -64,7 +57,7 @@ export const buildPartContext = (
   connections,
   caCertificates: options.adminTls.ca,
   deadlineMs: (options.deadlineMs ?? 2000) + getQueueDelayMs(options.cluster),
-  ...(options.signal ? { signal: withoutListenerLimit(options.signal) } : {}),
+  ...(options.signal ? { signal: createSharedSignal([options.signal]) } : {}),
   ...(options.files ? { files: options.files } : {}),
 })
 

@@ -1,4 +1,4 @@
-import { setMaxListeners } from 'node:events'
+import { createSharedSignal } from '../base/shared-signal.js'
 import { until } from '../base/until.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -80,9 +80,7 @@ export const applyInWaves = async (
   signal?: AbortSignal,
   beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
-  // One signal aborts many calls at once, so Node's warning about a listener leak does not apply.
-  const sharedSignal = signal && AbortSignal.any([signal])
-  if (sharedSignal) setMaxListeners(0, sharedSignal)
+  const sharedSignal = signal && createSharedSignal([signal])
 
   for (const wave of waves) {
     if (wave === 'Deployment') await beforeDeployments?.()

@@ -2,6 +2,7 @@
 // this computer, and one on the hosts against operators on other computers.
 
 import { resolve } from 'node:path'
+import { createSharedSignal } from '../../base/shared-signal.js'
 import { processLockId } from '../../machine/process-lock.js'
 import { requireFreeHostLock, takeHostLock } from '../../run/host-lock.js'
 import { openJournal } from '../../run/journal.js'
@@ -126,7 +127,7 @@ export const withHostsLock = async <T, O extends CommandOptions>(
 
     if (!mustUndo) fleet.guard?.(lock.check)
     try {
-      const signal = AbortSignal.any([options.signal, lockLost.signal])
+      const signal = createSharedSignal([options.signal, lockLost.signal])
       return await work({
         ...options,
         signal,
@@ -202,7 +203,7 @@ export const withLocks = <Result, Options extends ChangeOptions>(
     const loginController = new AbortController()
     const logins = logIn(
       target,
-      AbortSignal.any([options.signal, loginController.signal]),
+      createSharedSignal([options.signal, loginController.signal]),
       loginTimeoutMs,
     )
 

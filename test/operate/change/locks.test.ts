@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { renderInitialClusterFile } from '../../../src/config/init.js'
+import { loadCluster } from '../../../src/config/load.js'
 import type { Event } from '../../../src/model/event.js'
-import { withLocalLocks } from '../../../src/operate/change/locks.js'
+import { createTarget } from '../../../src/operate/access/cluster-target.js'
+import { withHostsLock, withLocalLocks } from '../../../src/operate/change/locks.js'
 import { getJournalPath } from '../../../src/operate/state/state.js'
 import { startRun } from '../../../src/run/journal.js'
+import { changeOptions, fakeHosts } from '../fake-hosts.js'
 import { newStateForEachTest } from '../state-root.js'
 
 newStateForEachTest()
@@ -44,4 +48,20 @@ it('every change begins with run.started and ends with run.finished, also in the
 
   const journalLines = readFileSync(getJournalPath('prod', 'hosts'), 'utf8').trim().split('\n')
   expect(journalLines.map((line) => (JSON.parse(line) as Event).type)).toContain('run.started')
+})
+
+it('many requests can listen to the signal of a change on hosts without a warning', async () => {
+  const size = { controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }
+  const { cluster } = loadCluster(renderInitialClusterFile({ name: 'prod', ...size }), 'prod.yaml')
+  fakeHosts()
+
+  const emitWarning = vi.spyOn(process, 'emitWarning')
+  onTestFinished(() => emitWarning.mockRestore())
+
+  const listen = async ({ signal }) => {
+    for (let i = 0; i < 50; i++) signal.addEventListener('abort', () => {})
+  }
+  await withHostsLock('apply', createTarget(cluster, 'hosts'), changeOptions(), listen)
+
+  expect(emitWarning).not.toHaveBeenCalled()
 })
