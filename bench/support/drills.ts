@@ -1,3 +1,5 @@
+import { cpSync } from 'node:fs'
+import { basename, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { evaluateRecordedFault } from '../../src/drill/evaluate-fault.js'
 import { readRun } from '../../src/drill/history/store.js'
@@ -55,6 +57,13 @@ export const requireControls = (runs: readonly FaultReport[]): void => {
   )
 }
 
+/** Copies a drill's records out of the scratch directory, so that a failure can be examined. */
+const keepRecords = (out: string): void => {
+  const copy = resolve('.quorate/failed-drills', `${basename(out)}-${Date.now()}`)
+  cpSync(out, copy, { recursive: true })
+  console.error(`  a fault has failed: the records are in ${copy}`)
+}
+
 /**
  * Drills a running cluster. Returns the report of every run of every fault, calculated from its
  * records, which stay in `out`. Throws if a control did not pass.
@@ -90,6 +99,8 @@ export const drill = async (
     const fault = await evaluateRecordedFault(record)
     if (fault) reports.push(fault)
   }
+
+  if (reports.some(({ verdict }) => verdict === 'fail')) keepRecords(out)
 
   requireControls(reports)
   return reports
