@@ -84,7 +84,8 @@ describe('lab', () => {
       security: { profile: 'hardened' },
       metrics: { enabled: true },
       endpoint: { address: '10.99.0.10', ipv6Address: 'fd00:10:99::10' },
-      network: { ipv6: {} },
+      network: { ipv6: {}, encapsulation: 'vxlan', mtu: 1450 },
+      fastFailover: true,
       etcd: { version: '3.6' },
       addons: { manifests: [manifest], charts: [{ name: 'app', path: 'chart' }] },
       // A drill evaluates no fault with a single etcd member.
