@@ -168,11 +168,15 @@ const findFaultEndMs = (
       (window.respondedMs === undefined || window.respondedMs >= healedMs),
   )
 
-  const faultWindow = windowsAtRevert.find((window) => window.fromMs < healedMs - responseMs)
-  if (!faultWindow) return windowsAtRevert[0]?.fromMs ?? healedMs
+  const [first] = windowsAtRevert
+  if (!first) return healedMs
+  if (first.fromMs >= healedMs - responseMs) return first.fromMs
+
+  // With slow responses, another outage can begin before the revert. The last one ends the effect.
+  const recoveredMs = windowsAtRevert.at(-1)?.toMs
 
   // Includes one more sample, so that the recovery is visible.
-  return faultWindow.toMs === undefined ? toMs : Math.max(healedMs, faultWindow.toMs + 0.001)
+  return recoveredMs === undefined ? toMs : Math.max(healedMs, recoveredMs + 0.001)
 }
 
 /**

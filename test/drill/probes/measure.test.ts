@@ -139,6 +139,60 @@ describe('measure', () => {
     expect(undoResult).toBeUndefined()
   })
 
+  describe('with slow responses, and a second outage just before the revert', () => {
+    const buildOverloadedSeries = (secondOutageEndMs: number): Series => {
+      const series = buildSeries(300, (timeMs) =>
+        (timeMs >= 1000 && timeMs < 3700) || (timeMs >= 3960 && timeMs < secondOutageEndMs)
+          ? 'answer timeout'
+          : undefined,
+      )
+
+      return { ...series, samples: series.samples.map((sample) => ({ ...sample, tookMs: 500 })) }
+    }
+
+    it('finds the recovery after that outage', () => {
+      expect(measureSeries(buildOverloadedSeries(4100), phases)).toMatchObject([
+        { count: 2, spanMs: 3100, returnedMs: 4600 },
+      ])
+    })
+
+    it('has no recovery if that outage does not end', () => {
+      const result = measureFault(buildOverloadedSeries(phases.toMs))
+
+      expect(result).toMatchObject({ count: 2, spanMs: 5000 })
+      expect(result.returnedMs).toBeUndefined()
+    })
+  })
+
+  it('finds a recovery whenever the last requests succeed', () => {
+    const periods = fc.array(
+      fc.record({
+        ok: fc.boolean(),
+        requests: fc.integer({ min: 1, max: 12 }),
+        tookMs: fc.integer({ min: 1, max: 800 }),
+      }),
+      { minLength: 20, size: 'small' },
+    )
+
+    const property = fc.property(periods, (drawnPeriods) => {
+      const outcomes = drawnPeriods.flatMap(({ requests, ...outcome }) =>
+        Array(requests).fill(outcome),
+      )
+
+      // The drawn outcomes begin 0.8 s before the revert, and last for at most 2 s.
+      const series = buildSeries(300, () => undefined)
+      const samples = series.samples.map((sample, index) =>
+        index >= 160 && index < 260 ? { ...sample, ...outcomes[index - 160] } : sample,
+      )
+
+      for (const { failed, returnedMs } of measureSeries({ ...series, samples }, phases)) {
+        expect(returnedMs !== undefined).toBe(failed > 0)
+      }
+    })
+
+    fc.assert(property, { numRuns: 1000 })
+  })
+
   it('has no recovery if there was none', () => {
     const result = measureFault(
       buildSeries(300, (timeMs) => (timeMs >= 2000 ? 'connect timeout' : undefined)),
