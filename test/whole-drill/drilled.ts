@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { beforeAll, expect } from 'vitest'
 import { parse } from 'yaml'
 import { packageFile } from '../../src/package.js'
@@ -32,19 +32,24 @@ export const setUpDrillLab = (name: string, spec) => {
   })
 
   return async (...faultIds: string[]) => {
+    // Outside the lab's state directory, so that the records of a failed drill outlast the test.
+    const runDirectory = packageFile(`.quorate/failed-drills/${name}-${Date.now()}`)
     const args = [
       'drill',
       file,
       ...(faultIds.length > 0 ? ['--only', faultIds.join()] : []),
       '--probe',
       'http://web.default.svc/',
+      '--out',
+      runDirectory,
       '-o',
       'json',
     ]
 
     const { exit, out, err } = await lab.run(args, { limitMs: 6_000_000 })
     console.log(err)
-    expect(exit, err).toBe(0)
+    expect(exit, `${err}\nThe records are in ${runDirectory}`).toBe(0)
+    rmSync(runDirectory, { recursive: true })
 
     const report = JSON.parse(out)
     expect(report.faults.map(({ id }) => id)).toEqual(expect.arrayContaining(faultIds))
