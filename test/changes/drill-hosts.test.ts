@@ -38,6 +38,21 @@ const expectZoneSurvived = async (id: string, flags: string[]): Promise<void> =>
   expect(zones.map(({ verdict }) => verdict)).toEqual(['not proven', 'proven'])
 }
 
+/** The prediction reads mirror pods, and a kubelet can take over a minute to create them. */
+const waitForMirrorPods = async (): Promise<void> => {
+  const get = ['get', 'pods', '-n', 'kube-system', '-l', 'tier=control-plane', '--no-headers']
+
+  const countReadyPods = async (): Promise<number> => {
+    const { out } = await operator.ok(['kubectl', '--file', file, '--', ...get], options)
+    const ready = out.match(/^\S+(?= +1\/1 )/gm) ?? []
+    console.log(`ready mirror pods: ${ready.join(' ')}`)
+
+    return ready.length
+  }
+
+  await expect.poll(countReadyPods, { interval: 5000, timeout: 180_000 }).toBe(4 * machines.length)
+}
+
 inOrder()
 
 beforeAll(async () => {
@@ -55,7 +70,10 @@ afterAll(async () => {
   await clean()
 })
 
-it('cuts off the zone that the cluster can spare', () => expectZoneSurvived('zone-isolated', []))
+it('cuts off the zone that the cluster can spare', async () => {
+  await waitForMirrorPods()
+  await expectZoneSurvived('zone-isolated', [])
+})
 
 it('turns that zone off with the commands of the owner', async () => {
   await expectZoneSurvived('zone-power', power.flags)
