@@ -118,7 +118,7 @@ const isAboutToGo = (pod: Pod): boolean =>
   isPodTerminating(pod) && !isOlderThan(pod.metadata.deletionTimestamp, overdueMs)
 
 /** Whether a node has a taint that goes away when it has started. */
-const mayBecomeSchedulable = ({ spec }: Node): boolean => {
+const hasStartupTaint = ({ spec }: Node): boolean => {
   const taints: { key: string; timeAdded?: string }[] = spec?.taints ?? []
   const startupTaints = taints.filter(({ key }) =>
     /(not-ready|unreachable|uninitialized)$/.test(key),
@@ -129,6 +129,16 @@ const mayBecomeSchedulable = ({ spec }: Node): boolean => {
     !startupTaints.some(({ timeAdded }) => isOlderThan(timeAdded, startupMs))
   )
 }
+
+/**
+ * Whether a new Node exists before its kubelet has registered. It has no capacity yet, and no taint
+ * either, because the node controller derives taints from conditions.
+ */
+const awaitsKubelet = ({ metadata, status }: Node): boolean =>
+  !status?.conditions?.some(({ type }) => type === 'Ready') &&
+  !isOlderThan(metadata.creationTimestamp, startupMs)
+
+const mayBecomeSchedulable = (node: Node): boolean => hasStartupTaint(node) || awaitsKubelet(node)
 
 const diagnoseScheduling = (pod: Pod, { pods = [], nodes = [] }: PodSurroundings): Diagnosis => {
   const { conditions = [], nominatedNodeName } = getStatus(pod)

@@ -28,9 +28,12 @@ const unschedulable = (status = {}) =>
   pod({ conditions: [{ type: 'PodScheduled', reason: 'Unschedulable' }], ...status }, {}, {})
 
 const other = (metadata: object) => ({ pods: [pod({}, { name: 'db', ...metadata })] })
-const tainted = (timeAdded: string) => ({
-  nodes: [{ spec: { taints: [{ key: 'node.kubernetes.io/not-ready', timeAdded }] } }],
+const node = (creationTimestamp: string, fields = {}) => ({
+  nodes: [{ metadata: { creationTimestamp }, ...fields }],
 })
+const tainted = (timeAdded: string) =>
+  node(longAgo, { spec: { taints: [{ key: 'node.kubernetes.io/not-ready', timeAdded }] } })
+const reported = { status: { conditions: [{ type: 'Ready', status: 'True' }] } }
 
 /** The second at which the failure becomes final. */
 const findFinalSecond = (diagnose): number | 'never' => {
@@ -50,6 +53,9 @@ it.each([
   ['while another never terminates', 15, unschedulable(), other({ deletionTimestamp: longAgo })],
   ['while a node starts', 'never', unschedulable(), tainted(now)],
   ['while a node is long dead', 15, unschedulable(), tainted(longAgo)],
+  ['until the kubelet of a new node registers', 'never', unschedulable(), node(now)],
+  ['with a kubelet that never registers', 15, unschedulable(), node(longAgo)],
+  ['although a new node is ready', 15, unschedulable(), node(now, reported)],
   ['without an image', 15, waiting('ErrImagePull', 'web:1: not found'), {}],
   ['without a registry', 25, waiting('ErrImagePull', 'connection refused'), {}],
   ['behind a firewall', 90, waiting('ErrImagePull', 'dial tcp 10.0.0.1:443: i/o timeout'), {}],
