@@ -38,16 +38,13 @@ const expectZoneSurvived = async (id: string, flags: string[]): Promise<void> =>
   expect(zones.map(({ verdict }) => verdict)).toEqual(['not proven', 'proven'])
 }
 
-/** The prediction reads mirror pods, and a kubelet can take over a minute to create them. */
+/** The prediction counts ready mirror pods, and a kubelet can take over a minute to report them. */
 const waitForMirrorPods = async (): Promise<void> => {
   const get = ['get', 'pods', '-n', 'kube-system', '-l', 'tier=control-plane', '--no-headers']
 
   const countReadyPods = async (): Promise<number> => {
     const { out } = await operator.ok(['kubectl', '--file', file, '--', ...get], options)
-    const ready = out.match(/^\S+(?= +1\/1 )/gm) ?? []
-    console.log(`ready mirror pods: ${ready.join(' ')}`)
-
-    return ready.length
+    return out.match(/ 1\/1 /g)?.length ?? 0
   }
 
   await expect.poll(countReadyPods, { interval: 5000, timeout: 180_000 }).toBe(4 * machines.length)
