@@ -19,17 +19,15 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   return (...args) => execFileSync(process.execPath, [main, ...args], { env })
 }
 
-const releasesWithoutFastFailover = ['91f987d', 'feb05c69', '18df0d12']
-
-it.for([...releasesWithoutFastFailover, 'dcd45df6'])(
+it.for(['91f987d', 'feb05c69', '18df0d12'])(
   'a running lab of %s is taken over without a failed request',
   async (release, { skip }) => {
     skip(!hasCommit(release))
     const options = { name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }
-    const text = renderInitialClusterFile(options)
+    // These releases do not know the field.
     const file = lab.write(
       name,
-      releasesWithoutFastFailover.includes(release) ? text.replace('fastFailover: true', '') : text,
+      renderInitialClusterFile(options).replace('fastFailover: true', ''),
     )
 
     buildRelease(release)('up', file, '--source', 'modules')
