@@ -26,6 +26,12 @@ export const outOfServiceKey = 'node.kubernetes.io/out-of-service'
 export const isNodeUnreachable = ({ status }: Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
 
+/** Whether the kubelet has ever reported. If it is late, the node controller adds the condition. */
+export const hasRegistered = ({ status }: Node): boolean =>
+  status?.conditions?.some(
+    ({ type, reason }) => type === 'Ready' && reason !== 'NodeStatusNeverUpdated',
+  ) === true
+
 export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
 
 export const hostnameLabel = 'kubernetes.io/hostname'

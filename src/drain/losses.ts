@@ -2,7 +2,12 @@
 // a controller. An application is the owner of a pod, such as a Deployment. `leaving` names the
 // nodes that are drained, `staying` those that the cluster will have.
 
-import { cordonTaint, isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
+import {
+  cordonTaint,
+  hasRegistered,
+  isNodeUnreachable,
+  type Node,
+} from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
@@ -51,11 +56,6 @@ const consequences: Readonly<Record<DrainKind, { replica: string; pod: string }>
 }
 
 const getNodeName = ({ spec }: Pod): string => spec?.nodeName ?? ''
-
-const hasRegistered = ({ status }: Node): boolean =>
-  status?.conditions?.some(
-    ({ type, reason }) => type === 'Ready' && reason !== 'NodeStatusNeverUpdated',
-  ) === true
 
 const followsOtherPods = (pod: Pod): boolean => getAffinityTerms(pod).length > 0
 

@@ -1,7 +1,7 @@
 // Explains why a pod is not ready, and decides whether waiting for it can still help.
 
 import { type Clock, realClock } from '../base/clock.js'
-import type { Node } from '../client/kubernetes-node.js'
+import { hasRegistered, type Node } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
@@ -134,9 +134,8 @@ const hasStartupTaint = ({ spec }: Node): boolean => {
  * Whether a new Node exists before its kubelet has registered. It has no capacity yet, and no taint
  * either, because the node controller derives taints from conditions.
  */
-const awaitsKubelet = ({ metadata, status }: Node): boolean =>
-  !status?.conditions?.some(({ type }) => type === 'Ready') &&
-  !isOlderThan(metadata.creationTimestamp, startupMs)
+const awaitsKubelet = (node: Node): boolean =>
+  !hasRegistered(node) && !isOlderThan(node.metadata.creationTimestamp, startupMs)
 
 const mayBecomeSchedulable = (node: Node): boolean => hasStartupTaint(node) || awaitsKubelet(node)
 

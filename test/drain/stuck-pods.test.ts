@@ -34,6 +34,9 @@ const node = (creationTimestamp: string, fields = {}) => ({
 const tainted = (timeAdded: string) =>
   node(longAgo, { spec: { taints: [{ key: 'node.kubernetes.io/not-ready', timeAdded }] } })
 const reported = { status: { conditions: [{ type: 'Ready', status: 'True' }] } }
+const neverReported = {
+  status: { conditions: [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusNeverUpdated' }] },
+}
 
 /** The second at which the failure becomes final. */
 const findFinalSecond = (diagnose): number | 'never' => {
@@ -54,6 +57,7 @@ it.each([
   ['while a node starts', 'never', unschedulable(), tainted(now)],
   ['while a node is long dead', 15, unschedulable(), tainted(longAgo)],
   ['until the kubelet of a new node registers', 'never', unschedulable(), node(now)],
+  ['while that kubelet is late', 'never', unschedulable(), node(now, neverReported)],
   ['with a kubelet that never registers', 15, unschedulable(), node(longAgo)],
   ['although a new node is ready', 15, unschedulable(), node(now, reported)],
   ['without an image', 15, waiting('ErrImagePull', 'web:1: not found'), {}],
