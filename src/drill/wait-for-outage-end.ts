@@ -1,10 +1,9 @@
 import { monotonicMs } from '../base/clock.js'
+import { maxResultDelayMs } from './probes/clients/protocol.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Prediction } from './report/drill-report.js'
 import { waitWhile } from './wait-while.js'
 
-/** How far back to look for failures. It exceeds the two seconds that a request may hang. */
-const recentWindowMs = 4000
 const holdLimitMs = 120_000
 const unpredictedHoldMs = 60_000
 
@@ -27,7 +26,7 @@ export const waitForOutageEnd = async (
   const probeNames = [probe, `${probe}, IPv6`]
   const hasRecentFailure = (): boolean =>
     measurement
-      .series(monotonicMs() - recentWindowMs, monotonicMs())
+      .series(monotonicMs() - maxResultDelayMs, monotonicMs())
       .filter((series) => probeNames.includes(series.probe))
       .filter((series) => !victims.includes(series.server ?? ''))
       .some((series) => series.samples.some(({ ok }) => !ok))

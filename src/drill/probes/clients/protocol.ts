@@ -90,6 +90,12 @@ export const defaultDeadlines: LoadClientConfig['deadlines'] = {
   staleMs: 500,
 }
 
+/**
+ * A request that hangs has no sample yet. Its sample arrives at most this long after it was due:
+ * after its timeout, that of its retry, and the next report of the load client.
+ */
+export const maxResultDelayMs: number = 2 * defaultDeadlines.totalMs + 500
+
 /** One class of requests: its name in records, and its interval. */
 export interface RequestClass {
   key: string
