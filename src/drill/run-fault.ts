@@ -274,17 +274,23 @@ export class FaultRun {
     const { options } = this
     // After Ctrl-C, the drill does not wait for the recovery. `quorate check` shows whether the
     // cluster has recovered.
-    const untilMs = monotonicMs() + (options.signal.aborted ? 0 : this.#recoveryTimeoutMs)
-    const redundancy = options.signal.aborted ? Promise.resolve() : this.#waitForRedundancy(untilMs)
+    const isInterrupted = options.signal.aborted
+    const untilMs = monotonicMs() + (isInterrupted ? 0 : this.#recoveryTimeoutMs)
     options.onPhase('settle')
 
     const { brokenMs = monotonicMs() } = this.#timestamps
-    await waitForStableConnections(
+    const stableConnections = waitForStableConnections(
       this.measurement,
       { brokenMs, forMs: this.spec.settleMs, untilMs },
       options.signal,
     )
 
+    // The checks start programs on every machine. Without CPU time to spare, they would slow the
+    // API servers down, and make the measured requests fail.
+    if (this.measurement.isAtLowestRate) await stableConnections
+    const redundancy = isInterrupted ? Promise.resolve() : this.#waitForRedundancy(untilMs)
+
+    await stableConnections
     await waitForApplicationRecovery(this.measurement, untilMs, options.signal)
     this.#timestamps.toMs = monotonicMs()
 

@@ -53,6 +53,22 @@ const getReasonKinds = (result: DrillResult, id: string): string[] =>
   result.report.faults.find((fault) => fault.id === id)?.reasons.map((reason) => reason.kind) ?? []
 
 describe.concurrent('a drill', () => {
+  it.each([
+    ['during the measurement', false],
+    ['after the measurement at the lowest request rate', true],
+  ])('starts the checks %s', async (_, isLowest) => {
+    const environment = new FakeEnvironment({ 'quorum-lost': outage })
+    environment.isAtLowestRate = isLowest
+
+    // The checks of the fake cluster pass at once.
+    const settleMs = 2000
+    const { report } = await drill(environment, ['no-fault'], { pace: { holdMs: 350, settleMs } })
+    const [control] = report.faults
+
+    expect(control?.verdict).toBe('pass')
+    expect(control?.redundancy.tookMs >= settleMs).toBe(isLowest)
+  })
+
   it('passes a short outage with proofs, no lost write and a revert, between both controls', async () => {
     const environment = new FakeEnvironment({
       'apiserver-kill': { outageMs: 60 },

@@ -14,6 +14,8 @@ export interface MeasurementSink {
 /** The running measurement: all clients, and the holders of leases and addresses over time. */
 export interface Measurement {
   readonly load: Load
+  /** This computer or the cluster has no capacity for more than the lowest request rate. */
+  readonly isAtLowestRate: boolean
   /** Set if the user's applications are probed (`--probe`). `series` includes their requests. */
   readonly applications?: Pick<Applications, 'requireReady'>
   /** Starts reading and writing a fresh set of ConfigMaps. Resolves with their name prefix. */

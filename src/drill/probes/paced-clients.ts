@@ -27,6 +27,7 @@ export interface PacedClients
     'avoid' | 'cutPath' | 'beginSet' | 'endSet' | 'series' | 'forget' | 'ended' | 'stop'
   > {
   load: Load
+  isAtLowestRate: boolean
   applications?: Applications
   listUnresponsive: InClusterSampler['listUnresponsive']
 }
@@ -164,6 +165,7 @@ export const startPacedClients = async (
     await endSet()
     return {
       load,
+      isAtLowestRate: pace === minPace,
       beginSet: async (set) => {
         await setPace(pace)
         return client.beginSet(set)

@@ -53,6 +53,7 @@ export class FakeEnvironment implements DrillEnvironment {
   readonly calls: string[] = []
   leftovers: { what: string; ok: boolean }[] = []
   healthy = true
+  isAtLowestRate = false
   totalSuspendedMs = 0
   /** The probed application, and why it is not ready. */
   application: ApplicationFacts | undefined
@@ -94,6 +95,7 @@ export class FakeEnvironment implements DrillEnvironment {
 
     return {
       load: { requestsPerSecond: 150, resolutionMs: intervalMs },
+      isAtLowestRate: this.isAtLowestRate,
       ...(application ? { applications: { requireReady } } : {}),
       beginSet: async (set) => {
         const prefix = `${set}-`
