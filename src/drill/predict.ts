@@ -285,23 +285,41 @@ const toPrediction = (outage: OutageSpan, probe = 'new connection'): Prediction 
 export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): Prediction =>
   toPrediction(predictOutage(key, cluster), probe)
 
-/**
- * When only large packets are dropped, an etcd leader loses each follower at the first large entry
- * that it sends there. That follower's API server then fails, until a majority elects a new leader.
- */
+/** How many separate outages a fault can cause, and why. Undefined if it causes at most one. */
+const findSeparateOutages = (
+  { id, predicted }: FaultSpec,
+  cluster: Cluster,
+): { outages: number; because: string } | undefined => {
+  // When only large packets are dropped, an etcd leader loses each follower at the first large entry
+  // that it sends there. That follower's API server then fails, until a majority elects a new leader.
+  const memberCount = etcdMachines(cluster).filter(hasEtcdPod).length
+  if (id === 'large-packets-lost' && memberCount >= 3) {
+    const because = 'an etcd leader loses its followers one by one'
+    return { outages: Math.floor(memberCount / 2) + 1, because }
+  }
+
+  // The kubelet delays a shutdown until its pods have ended. Only then does systemd stop services.
+  const mayRebootHolder = predicted === 'holder-stopped' || predicted === 'control-plane-stopped'
+  if (mayRebootHolder && hasColocatedBalancer(cluster)) {
+    return { outages: 2, because: 'the API server stops before the virtual IP moves' }
+  }
+
+  return undefined
+}
+
 const withRepeatedOutages = (
   prediction: Prediction,
-  { id }: FaultSpec,
+  spec: FaultSpec,
   cluster: Cluster,
 ): Prediction => {
-  const memberCount = etcdMachines(cluster).filter(hasEtcdPod).length
-  if (id !== 'large-packets-lost' || memberCount < 3) return prediction
+  const separateOutages = findSeparateOutages(spec, cluster)
+  if (!separateOutages) return prediction
 
-  const outages = Math.floor(memberCount / 2) + 1
+  const { outages, because } = separateOutages
   return {
     ...prediction,
     outages,
-    formula: `${prediction.formula}; up to ${outages} times, because an etcd leader loses its followers one by one`,
+    formula: `${prediction.formula}; up to ${outages} times, because ${because}`,
   }
 }
 

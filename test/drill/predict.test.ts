@@ -27,6 +27,16 @@ describe('predictions', () => {
     expect(predictWorstMs('no-fault', stacked)).toBe(0)
   })
 
+  it.each(['holder-reboot', 'control-plane-reboot'])(
+    'of %s have two outages only if a control plane is also a balancer',
+    (id) => {
+      const countOutages = (cluster) => predictFault(getFault(id), cluster).headline.outages
+
+      expect(countOutages(example('pacemaker'))).toBe(2)
+      expect(countOutages(stacked)).toBeUndefined()
+    },
+  )
+
   it('have no limit without a replacement, and for the control that must fail', () => {
     expect(predictFault(getFault('quorum-lost'), stacked).headline.worstMs).toBeNull()
 
