@@ -17,7 +17,11 @@ import {
 } from './lab-fault-record.js'
 import { probeSshPort } from './probe-ssh-port.js'
 import { combineProofs, waitForProof } from './proofs.js'
-import { verifyRebootFinished, verifyRebootStarted } from './reboot-injector.js'
+import {
+  shutdownPollIntervalMs,
+  verifyRebootFinished,
+  verifyRebootStarted,
+} from './reboot-injector.js'
 import { revertRecordedFault, withRecordLock } from './revert-lab-fault.js'
 import type { FaultInjector } from './script-injector.js'
 import { startWatchdog } from './watchdog.js'
@@ -72,10 +76,11 @@ const waitForAllMachines = async (
   timeoutMs: number,
   verify: (machine: MachineSpec) => Promise<Proof>,
   signal?: AbortSignal,
+  everyMs?: number,
 ): Promise<TimedProof> => {
   const proofs = await Promise.all(
     machines.map(async (machine) => {
-      const proof = await waitForProof(timeoutMs, () => verify(machine), signal)
+      const proof = await waitForProof(timeoutMs, () => verify(machine), signal, everyMs)
       return { name: machine.name, ...proof }
     }),
   )
@@ -108,7 +113,8 @@ const scheduleRevert = async (path: string, options: LabInjectorOptions): Promis
 
 /**
  * Creates the injector that powers off, freezes or reboots lab machines. Before the injection, it
- * records the fault and starts a watchdog process that reverts it after the deadline.
+ * records the fault and starts a watchdog process that reverts it after the deadline. A container
+ * that has shut down for a reboot stays off until the revert.
  *
  * A machine's unflushed file data is in this computer's page cache and survives the simulated power
  * loss. Only processes, connections and mounts are lost.
@@ -122,18 +128,6 @@ export const createLabInjector = (options: LabInjectorOptions): FaultInjector =>
 
   const queryBootId = (name: string): Promise<string | undefined> =>
     readBootId(fleet.machine(name), queryTimeoutMs)
-
-  const isInInitialBoot = async (name: string): Promise<boolean> =>
-    (await lab.isRunning(name)) && (await queryBootId(name)) === initialBootIds.get(name)
-
-  /** Boots each machine again after the reboot has terminated its last process. */
-  const bootAfterShutdown = async (): Promise<void> => {
-    for (const name of names) {
-      while (!signal?.aborted && (await isInInitialBoot(name))) await sleep(100)
-
-      if (!(await lab.isRunning(name))) await withRecordLock(path, () => powerOn(lab, name))
-    }
-  }
 
   const bootInRandomOrder = async (): Promise<void> => {
     const boots = toShuffled(names, random).map(async (name) => {
@@ -178,13 +172,13 @@ export const createLabInjector = (options: LabInjectorOptions): FaultInjector =>
         await Promise.all(names.map((name) => lab.freeze(name)))
       } else if (kind === 'reboot') {
         await Promise.all(names.map(requestReboot))
-        pendingBoot = bootAfterShutdown().catch(fallBackTo(undefined))
       } else {
         await Promise.all(names.map((name) => lab.powerOff(name)))
       }
     },
     awaitEffect: async (timeoutMs) => {
-      const proof = await waitForAllMachines(machines, timeoutMs, verifyActive, signal)
+      const everyMs = kind === 'reboot' ? shutdownPollIntervalMs : undefined
+      const proof = await waitForAllMachines(machines, timeoutMs, verifyActive, signal, everyMs)
       if (kind === 'power-cycle') {
         pendingBoot = withRecordLock(path, bootInRandomOrder).catch(fallBackTo(undefined))
       }

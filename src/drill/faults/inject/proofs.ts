@@ -17,6 +17,7 @@ export const waitForProof = async (
   timeoutMs: number,
   query: (remainingMs: number) => Promise<Proof>,
   signal?: AbortSignal,
+  everyMs: number = pollIntervalMs,
 ): Promise<TimedProof> => {
   const endMs = monotonicMs() + timeoutMs
   let lastProof: TimedProof = { proven: false, says: 'nothing was observed', atMs: monotonicMs() }
@@ -35,7 +36,7 @@ export const waitForProof = async (
   return await until(
     {
       waitsFor: () => `the fault to begin or end (${lastProof.says})`,
-      everyMs: pollIntervalMs,
+      everyMs,
       withinMs: timeoutMs,
       signal,
     },

@@ -6,6 +6,9 @@ import type { FaultInjector, FaultInjectorOptions } from './script-injector.js'
 
 const queryTimeoutMs = 5000
 
+/** Each query opens an SSH session, which takes CPU time from a machine that hands its roles over. */
+export const shutdownPollIntervalMs = 1000
+
 /** Undefined if the machine was unreachable. */
 type BootId = string | undefined
 
@@ -45,7 +48,8 @@ export const createRebootInjector = (
         ...(signal ? { signal } : {}),
       })
     },
-    awaitEffect: (timeoutMs) => waitForProof(timeoutMs, verifyStarted, signal),
+    awaitEffect: (timeoutMs) =>
+      waitForProof(timeoutMs, verifyStarted, signal, shutdownPollIntervalMs),
     undo: async () => undefined,
     awaitUndone: (timeoutMs) => waitForProof(timeoutMs, verifyFinished),
   }
