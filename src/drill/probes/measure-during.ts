@@ -6,7 +6,7 @@ import type { Emit, Load } from '../../model/event.js'
 import type { ApplicationFacts } from '../report/application-report.js'
 import type { ProbeResult } from '../report/drill-report.js'
 import { applicationReadyTimeoutMs } from './application/applications.js'
-import { defaultDeadlines, defaultRates, type Rates } from './clients/protocol.js'
+import { defaultRates, maxResultDelayMs, type Rates } from './clients/protocol.js'
 import { measureClasses } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { startPacedClients } from './paced-clients.js'
@@ -122,7 +122,7 @@ export const measureDuring = async <T>(
     const startMs = monotonicMs()
     const result = await work()
     const toMs = monotonicMs() + afterMs
-    await pause(afterMs + defaultDeadlines.totalMs)
+    await pause(afterMs + maxResultDelayMs)
 
     const series = clients
       .series(fromMs, toMs)

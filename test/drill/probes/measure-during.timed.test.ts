@@ -4,6 +4,7 @@ import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
+import { defaultDeadlines } from '../../../src/drill/probes/clients/protocol.js'
 import { measureDuring } from '../../../src/drill/probes/measure-during.js'
 import type { MeasuredCluster } from '../../../src/drill/probes/measured-cluster.js'
 import { createDrillNamespace } from '../../../src/drill/probes/namespace.js'
@@ -83,6 +84,21 @@ it('reports the effect on clients during the work, and cleans up', async () => {
   // The cluster serves users meanwhile.
   expect(load.requestsPerSecond).toBeLessThanOrEqual(15)
   expect(api.namespaces()).toEqual([])
+})
+
+it('counts requests that still hang when the work ends', async () => {
+  const { clientOutages } = await measureDuring(access, async () => {
+    api.mode = 'mute'
+
+    // The API responds again after the retries have begun, so that the namespace can be removed.
+    setTimeout(() => {
+      api.mode = 'ok'
+    }, 1.5 * defaultDeadlines.totalMs)
+  })
+
+  // Such a request ends only after its own timeout and that of its retry.
+  const retried = clientOutages.find(({ probe }) => probe === 'new connection, one retry')
+  expect(retried?.failed).toBeGreaterThan(0)
 })
 
 it('stays at its lowest pace if the cluster responds slowly', async () => {
