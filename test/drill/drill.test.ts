@@ -7,6 +7,7 @@ import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { summarizeReport } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
+import { neverMs } from '../never.js'
 import { FakeEnvironment, type FakeFaultEffects } from './support/fake-environment.js'
 
 // Real faults are active for seconds. These tests only cover order, recording and verdicts.
@@ -53,20 +54,38 @@ const getReasonKinds = (result: DrillResult, id: string): string[] =>
   result.report.faults.find((fault) => fault.id === id)?.reasons.map((reason) => reason.kind) ?? []
 
 describe.concurrent('a drill', () => {
-  it.each([
-    ['during the measurement', false],
-    ['after the measurement at the lowest request rate', true],
-  ])('starts the checks %s', async (_, isLowest) => {
+  it('starts the checks during the measurement', async () => {
+    const environment = new FakeEnvironment({})
+    const interruption = new AbortController()
+    const waitForChecks = environment.waitForChecks.bind(environment)
+
+    // The measurement never settles. It ends when the checks start, or at its deadline of a minute.
+    environment.waitForChecks = (...args) => {
+      if (environment.calls.includes('undo no-fault')) interruption.abort()
+      return waitForChecks(...args)
+    }
+
+    const deadlineMs = performance.now() + 60_000
+    await drill(environment, ['no-fault'], {
+      pace: { ...quickPace, settleMs: neverMs },
+      signal: interruption.signal,
+    })
+
+    expect(interruption.signal.aborted).toBe(true)
+    expect(performance.now()).toBeLessThan(deadlineMs)
+  })
+
+  it('starts the checks after the measurement at the lowest request rate', async () => {
     const environment = new FakeEnvironment({ 'quorum-lost': outage })
-    environment.isAtLowestRate = isLowest
+    environment.isAtLowestRate = true
 
     // The checks of the fake cluster pass at once.
     const settleMs = 2000
-    const { report } = await drill(environment, ['no-fault'], { pace: { holdMs: 350, settleMs } })
+    const { report } = await drill(environment, ['no-fault'], { pace: { ...quickPace, settleMs } })
     const [control] = report.faults
 
     expect(control?.verdict).toBe('pass')
-    expect(control?.redundancy.tookMs >= settleMs).toBe(isLowest)
+    expect(control?.redundancy.tookMs).toBeGreaterThanOrEqual(settleMs)
   })
 
   it('passes a short outage with proofs, no lost write and a revert, between both controls', async () => {
