@@ -19,15 +19,17 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   return (...args) => execFileSync(process.execPath, [main, ...args], { env })
 }
 
-it.for(['91f987d', 'feb05c69', '18df0d12'])(
+const releasesWithoutFastFailover = ['91f987d', 'feb05c69', '18df0d12']
+
+it.for([...releasesWithoutFastFailover, 'e59cc6d6'])(
   'a running lab of %s is taken over without a failed request',
   async (release, { skip }) => {
     skip(!hasCommit(release))
     const options = { name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }
-    // These releases do not know the field.
+    const text = renderInitialClusterFile(options)
     const file = lab.write(
       name,
-      renderInitialClusterFile(options).replace('fastFailover: true', ''),
+      releasesWithoutFastFailover.includes(release) ? text.replace('fastFailover: true', '') : text,
     )
 
     buildRelease(release)('up', file, '--source', 'modules')

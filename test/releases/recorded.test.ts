@@ -318,3 +318,13 @@ it('a record of 18df0d12 keeps dual stack and the version of etcd', async () => 
     machines: [1, 2, 3].map((n) => ({ ipv6Address: `fd00:10:99::2${n}` })),
   })
 })
+
+it('a record of e59cc6d6 keeps fast failover, VXLAN and the MTU', async () => {
+  unpackTo(root, fixture('e59cc6d6', 'lab.tar.gz'))
+  const { cluster } = await readApplied(getStateDir('recorded', 'lab'))
+
+  expect(cluster).toMatchObject({
+    fastFailover: true,
+    network: { encapsulation: 'vxlan', mtu: 1450 },
+  })
+})
