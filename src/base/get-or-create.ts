@@ -1,6 +1,6 @@
 /** Like Map.prototype.getOrInsertComputed, which is not available in Node.js 20. */
 export const getOrCreate = <Key, Value>(
-  map: Map<Key, Value>,
+  map: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
   key: Key,
   create: () => NoInfer<Value>,
 ): Value => {

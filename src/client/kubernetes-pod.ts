@@ -27,6 +27,8 @@ export interface Container {
   livenessProbe?: Probe
   restartPolicy?: string
   resources?: { requests?: Record<string, string> }
+  volumeMounts?: { name: string; readOnly?: boolean }[]
+  volumeDevices?: { name: string }[]
   ports?: { hostPort?: number; hostIP?: string; protocol?: string }[]
 }
 
@@ -67,7 +69,7 @@ export interface Pod extends KubernetesObject {
     }
     topologySpreadConstraints?: TopologySpreadConstraint[]
     schedulerName?: string
-    resourceClaims?: { name: string }[]
+    resourceClaims?: { name: string; resourceClaimName?: string }[]
     overhead?: Record<string, string>
     restartPolicy?: string
     serviceAccountName?: string
@@ -82,15 +84,16 @@ export interface Pod extends KubernetesObject {
     volumes?: {
       name?: string
       emptyDir?: object
-      hostPath?: object
-      persistentVolumeClaim?: { claimName: string }
+      hostPath?: { path?: string }
+      persistentVolumeClaim?: { claimName: string; readOnly?: boolean }
     }[]
   }
   status?: {
     phase?: string
     message?: string
     nominatedNodeName?: string
-    conditions?: { type: string; status: string; lastTransitionTime?: string }[]
+    startTime?: string
+    conditions?: { type: string; status: string; reason?: string; lastTransitionTime?: string }[]
     containerStatuses?: {
       name: string
       containerID?: string
@@ -102,7 +105,7 @@ export interface Pod extends KubernetesObject {
 /** The name in the format of kubectl: namespace/name. */
 export const podName = ({ metadata }: Pod): string => `${metadata.namespace}/${metadata.name}`
 
-export const getControllerRef = ({ metadata }: Pod): OwnerReference | undefined =>
+export const getControllerRef = ({ metadata }: KubernetesObject): OwnerReference | undefined =>
   ((metadata.ownerReferences ?? []) as OwnerReference[]).find((owner) => owner.controller)
 
 export const isStandalone = (pod: Pod): boolean => getControllerRef(pod) === undefined

@@ -151,10 +151,12 @@ export class KubernetesClient {
   patch<T = KubernetesObject>(
     path: string,
     body: unknown,
-    options: CallOptions & { type?: keyof typeof patchTypes } = {},
+    options: CallOptions & { type?: keyof typeof patchTypes; manager?: string } = {},
   ): Promise<T> {
     const separator = path.includes('?') ? '&' : '?'
-    return this.#requestJson<T>('PATCH', `${path}${separator}fieldManager=${fieldManager}`, {
+    const manager = options.manager ?? fieldManager
+
+    return this.#requestJson<T>('PATCH', `${path}${separator}fieldManager=${manager}`, {
       ...options,
       body,
       headers: { 'content-type': patchTypes[options.type ?? 'merge'] },

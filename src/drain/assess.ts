@@ -1,283 +1,308 @@
-// Predicts the outcome of draining a node, without changing anything. A loss (the last replica, a
-// local volume, a pod without a controller) can be accepted with --accept-loss; an obstacle cannot.
+// Decides what a drain does with each pod of a node, without changing anything. A loss (the last
+// replica, data, a pod without a controller) can be accepted with --accept-loss; an obstacle cannot.
 
-import { isNodeUnreachable, type Node } from '../client/kubernetes-node.js'
-import { isReady } from '../client/kubernetes-object.js'
+import { isNodeUnreachable } from '../client/kubernetes-node.js'
 import {
   getApplicationName,
   isPodTerminating,
+  isServing,
   isStandalone,
   type Pod,
   podName,
 } from '../client/kubernetes-pod.js'
 import type { Loss } from '../model/plan.js'
-import type { Problem } from '../model/problem.js'
-import { type ApiAccess, queryApiServer } from './access.js'
+import { type Problem, ProblemError } from '../model/problem.js'
 import {
   type BlockedEviction,
-  findBlockedEvictions,
   isBlockedForGood,
-  isOverdue,
+  isOverdueFor,
+  staysIfAccepted,
   toEvictionProblem,
 } from './blocked-evictions.js'
 import { findEvictionBlocker } from './budgets.js'
-import { getCordonReason } from './cordon.js'
 import { isDeletedBeforeReboot } from './daemon-pods.js'
+import { findDataLoss } from './data-losses.js'
 import {
-  type DrainKind,
-  findStrandedApplications,
+  type Destinations,
+  fitsNowhere,
+  hasJoiningNode,
   listMovingReplicas,
   type MovingReplica,
-  predictLosses,
-} from './losses.js'
-import { getEvictedApplications } from './paced-eviction.js'
-import { corednsName, isMovable } from './pods.js'
-import { findRecreationLosses } from './recreation.js'
-import { isStarting } from './start-time.js'
+  predictDestinations,
+} from './destinations.js'
+import { type DrainState, getReplicas } from './drain-state.js'
+import type { EvidenceMap } from './dry-runs.js'
+import { sortForEviction } from './eviction-rules.js'
+import { type DrainIntent, returnsToService } from './intent.js'
+import { endsJob } from './jobs.js'
+import { EvictionLedger } from './ledger.js'
+import { predictLosses } from './losses.js'
+import {
+  buildRecreationLoss,
+  findDaemonPodBlocker,
+  findRecreationLoss,
+  isOnlyReadyPod,
+  listVictims,
+  type Victim,
+} from './pod-losses.js'
+import { corednsName, getNodeName, isMovable } from './pods.js'
+import { rehearseEvictions } from './rehearsal.js'
+import { chooseRestarts, type RestartChoice } from './restart-candidates.js'
 import type { PodFailure } from './stuck-pods.js'
-import { readCachedWorkloads, type Workloads } from './workloads.js'
-
-/** Why a node is drained, and what the user allows. */
-export interface DrainIntent {
-  kind: DrainKind
-  /** All nodes that are drained at the same time. Default: only this node. */
-  leaving?: readonly string[]
-  /** Nodes that the cluster will have, including those that join first. */
-  staying?: readonly string[]
-  /**
-   * Pods without a controller would not start on another node. `refuse`, the default, counts them
-   * as a loss. `leave` keeps them on the node, `delete` deletes them permanently.
-   */
-  standalone?: 'refuse' | 'leave' | 'delete' | undefined
-  acceptLoss?: boolean | undefined
-  /** For a plan: whether the command first changes this other node, which may repair its pods. */
-  changesFirst?: (other: Node) => boolean
-}
 
 export interface DrainAssessment {
+  state: DrainState
+  /** All pods on the node. */
+  pods: Pod[]
   losses: Loss[]
   /** Problems that block the drain permanently. */
   obstacles: Problem[]
-  /** Pods that are not evicted, as namespace/name. */
+  /** Pods that stay on the node, as namespace/name. */
   kept: Set<string>
-  /** Applications that fit on no other node, so the drain cannot wait for replacement pods. */
-  stranded: Set<string>
+  /** Pods of Jobs that an eviction would end. They are waited for, unless losses are accepted. */
+  jobPods: Pod[]
+  singleReplicas: RestartChoice
+  /** In the order of their eviction. */
+  podsToEvict: Pod[]
+  /** Applications whose loss means that the drain cannot wait for other ready pods. */
+  exempt: Set<string>
   /** Evictions that have to wait for other pods, which may still become ready. */
   delayed: BlockedEviction[]
+  destinations: Destinations
+  victims: Victim[]
   lastReplicas: MovingReplica[]
-  /** All pods on the node. */
-  pods: Pod[]
 }
 
-/** The reason that `cordon` records for each kind of drain. */
-export const cordonReasons: Readonly<Record<DrainKind, string>> = {
-  drain: 'drain',
-  reboot: 'reboot',
-  upgrade: 'upgrade',
-  remove: 'removal',
+/** What the command knows in addition to the objects of the cluster. */
+export interface DrainKnowledge {
+  ledger: EvictionLedger
+  evidence: EvidenceMap
 }
 
-/** Whether the same command makes the node schedulable again. */
-export const returnsToService = (kind: DrainKind): boolean =>
-  kind === 'reboot' || kind === 'upgrade'
+type Intent = DrainIntent & DrainKnowledge & { node: string; leaving: readonly string[] }
 
 /**
  * Add-ons that tolerate a restart by a new kubelet. Without this exception, a cluster with one
  * worker could not be upgraded without a loss.
  */
-const restartableAddOns: readonly string[] = [
+export const restartableAddOns: readonly string[] = [
   corednsName,
   'Deployment metallb-system/controller',
   'Deployment kube-system/metrics-server',
   'Deployment local-path-storage/local-path-provisioner',
 ]
 
-/** Whether a pod that an eviction waits for may fit on a node that joins first. */
-const mayGetNode = (
-  { failures }: BlockedEviction,
-  { nodes }: Workloads,
-  { staying = [] }: DrainIntent,
-): boolean =>
-  failures.some(({ kind }) => kind === 'unschedulable') &&
-  staying.some((name) => !nodes.some(({ metadata }) => metadata.name === name))
+/** A pod that fits on no other node stays, because an eviction would only lengthen its outage. */
+const staysAnyway = (pod: Pod, { stranded }: Destinations, intent: Intent): boolean => {
+  const isTemporary = returnsToService(intent.kind)
+  if (isStandalone(pod)) return intent.standalone === 'leave' || isTemporary
 
-const mayBeRepaired = (
-  { pod }: PodFailure,
-  { nodes }: Workloads,
-  { changesFirst }: DrainIntent,
-): boolean =>
-  nodes.some((node) => node.metadata.name === pod?.spec?.nodeName && changesFirst?.(node))
-
-const isOwnPod = (pod: Pod): boolean =>
-  restartableAddOns.includes(getApplicationName(pod)) ||
-  pod.metadata.labels?.['app.kubernetes.io/managed-by'] === 'quorate'
-
-/** The user's pods that lose their emptyDir volumes, as `namespace/name (volumes)`. */
-export const listDeletedEmptyDirs = (
-  { pods, kept }: DrainAssessment,
-  kind: DrainKind,
-): string[] => {
-  const isDeleted = (pod: Pod): boolean => {
-    if (isMovable(pod)) return !kept.has(podName(pod))
-    return kind === 'remove' || (kind === 'reboot' && isDeletedBeforeReboot(pod))
-  }
-
-  return pods
-    .filter((pod) => isDeleted(pod) && !isPodTerminating(pod) && !isOwnPod(pod))
-    .flatMap((pod) => {
-      const volumes = (pod.spec?.volumes ?? []).filter(({ emptyDir }) => emptyDir)
-      const names = volumes.map(({ name }) => name).join(', ')
-      return names ? `${podName(pod)} (${names})` : []
-    })
+  return isTemporary && stranded.some((application) => application.pods.includes(pod))
 }
 
-/**
- * Predicts what a drain of this node would do. If the node returns to service, pods that fit on no
- * other node stay, because an eviction would only lengthen their outage. If the user accepts
- * losses, so do pods whose disruption budgets cannot be met. `moving` names the applications that
- * this command has evicted before: their pods are waited for, whatever their age.
- */
-export const assessWorkloads = (
-  workloads: Workloads,
-  node: string,
-  intent: DrainIntent,
-  moving: ReadonlySet<string> = new Set(),
-): DrainAssessment => {
-  const { kind, leaving = [node], staying, standalone = 'refuse', acceptLoss } = intent
-  const isTemporary = returnsToService(kind)
-  const stranded = findStrandedApplications(workloads, leaving, staying)
+/** Keeps the pod, waits for it or queues its eviction, and notes what that would cost. */
+const assessPod = (pod: Pod, assessment: DrainAssessment, intent: Intent): void => {
+  const { state, losses, obstacles, kept } = assessment
+  const { kind, node, leaving, acceptLoss, evidence } = intent
 
-  const staysOnNode = (pod: Pod): boolean => {
-    if (isStandalone(pod)) return standalone === 'leave' || isTemporary
-    return isTemporary && stranded.some((application) => application.pods.includes(pod))
+  if (staysAnyway(pod, assessment.destinations, intent)) {
+    kept.add(podName(pod))
+    return
   }
 
-  const pods = workloads.pods.filter(
-    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !isPodTerminating(pod),
-  )
-  const kept = new Set(pods.filter(staysOnNode).map(podName))
+  const isJobAtRisk = endsJob(pod, getReplicas(state, pod), leaving)
+  if (isJobAtRisk) assessment.jobPods.push(pod)
+  if (isJobAtRisk && !acceptLoss) return
 
-  // Kubernetes deletes the pods of an unreachable node regardless of their disruption budgets.
-  const ignoresBudgets = workloads.nodes.some(
-    (candidate) => candidate.metadata.name === node && isNodeUnreachable(candidate),
-  )
+  const recreationLoss = findRecreationLoss(pod, evidence)
+  const loss = findDataLoss(pod, state, kind) ?? recreationLoss
+  if (loss) losses.push(loss)
+  if (recreationLoss) assessment.exempt.add(recreationLoss.application)
 
-  const obstacles: Problem[] = []
-  for (const pod of pods) {
-    if (ignoresBudgets || staysOnNode(pod)) continue
+  const obstacle = findEvictionBlocker(pod, state.budgets)
+  const isSaferInPlace = loss || obstacle || (isJobAtRisk && kind === 'upgrade')
 
-    const obstacle = findEvictionBlocker(pod, workloads.budgets)
-    if (!obstacle) continue
+  if (isSaferInPlace && acceptLoss && returnsToService(kind)) kept.add(podName(pod))
+  else if (obstacle) obstacles.push({ ...obstacle.problem, machine: node })
+  else assessment.podsToEvict.push(pod)
+}
 
-    if (acceptLoss && isTemporary) kept.add(podName(pod))
-    else obstacles.push({ ...obstacle.problem, machine: node })
+/** A reboot leaves the pod of a DaemonSet in place if it would not return as it is. */
+const assessDaemonPod = (pod: Pod, assessment: DrainAssessment, { evidence }: Intent): void => {
+  const blocker = findDaemonPodBlocker(pod, assessment.state, evidence)
+  if (!blocker) return
+
+  assessment.kept.add(podName(pod))
+  if (isOnlyReadyPod(pod, assessment.state)) {
+    assessment.losses.push(buildRecreationLoss(pod, blocker))
   }
+}
 
-  const strandedNames = new Set(stranded.map(({ application }) => application))
-  const listPodsToEvict = (): Pod[] =>
-    ignoresBudgets ? [] : pods.filter((pod) => !kept.has(podName(pod)))
+/** Whether a pod that an eviction waits for will not become ready, whatever the command does. */
+const isStuck = (
+  failure: PodFailure,
+  eviction: BlockedEviction,
+  state: DrainState,
+  { ledger, staying = [], changesFirst }: Intent,
+): boolean => {
+  const { pod, kind } = failure
+  if (!pod) return true
+  if (ledger.isMoving(getApplicationName(pod))) return false
+  if (kind === 'unschedulable' && hasJoiningNode(state, staying)) return false
 
-  const blocked = findBlockedEvictions(workloads, listPodsToEvict(), strandedNames)
-  const hopeless = blocked.filter(
-    (eviction) =>
-      !moving.has(getApplicationName(eviction.pod)) &&
-      !mayGetNode(eviction, workloads, intent) &&
-      isBlockedForGood(
-        eviction,
-        workloads.nodes,
-        (failure) => isOverdue(failure, eviction) && !mayBeRepaired(failure, workloads, intent),
+  const mayBeRepaired = state.nodes.some(
+    (node) => node.metadata.name === getNodeName(pod) && changesFirst?.(node),
+  )
+  return !mayBeRepaired && isOverdueFor(failure, eviction)
+}
+
+/** Finds the evictions that have to wait, and takes those out of the queue that would in vain. */
+const assessEvictions = (assessment: DrainAssessment, intent: Intent): void => {
+  const { state, destinations, exempt } = assessment
+  const { kind, node, leaving, acceptLoss, ledger } = intent
+
+  const otherNodes = state.nodes.filter(({ metadata }) => !leaving.includes(metadata.name))
+  const awaitsOtherNode = ledger.listOtherAwayNodes(node).length > 0
+  const otherLeavingPods = state.pods.filter(
+    (pod) => getNodeName(pod) !== node && leaving.includes(getNodeName(pod)) && isMovable(pod),
+  )
+
+  const { delayed, hopeless } = rehearseEvictions(state, {
+    podsToEvict: sortForEviction(
+      [...assessment.podsToEvict, ...otherLeavingPods.filter(isServing)],
+      destinations.unplaced,
+    ),
+    stoppedPods: state.pods.filter((pod) => getNodeName(pod) !== node && ledger.isStopped(pod)),
+    unplaced: destinations.unplaced,
+    exempt,
+    findUnreplaced: (replicas) =>
+      ledger.findUnreplaced(
+        replicas,
+        (pod) => !awaitsOtherNode && fitsNowhere(pod, state, leaving),
       ),
-  )
+    isHopeless: (eviction) =>
+      isBlockedForGood(eviction, otherNodes, (failure) =>
+        isStuck(failure, eviction, state, intent),
+      ),
+  })
 
-  const replicaLosses: Loss[] = []
+  const isHere = ({ pod }: BlockedEviction): boolean => getNodeName(pod) === node
+  assessment.delayed = delayed.filter(isHere)
+
   for (const eviction of hopeless) {
     const application = getApplicationName(eviction.pod)
-    const problem = toEvictionProblem(eviction)
-    if (!eviction.budget) replicaLosses.push({ loses: 'replica', application, problem })
+    const problem = toEvictionProblem(eviction, kind)
+    const stays =
+      acceptLoss && (eviction.budget ? returnsToService(kind) : staysIfAccepted(eviction, kind))
 
-    if (acceptLoss && isTemporary) kept.add(podName(eviction.pod))
-    else if (eviction.budget) obstacles.push(problem)
-    else strandedNames.add(application)
+    if (!eviction.budget) assessment.losses.push({ loses: 'replica', application, problem })
+    if (!eviction.budget && !stays) exempt.add(application)
+    if (!isHere(eviction)) continue
+
+    if (stays) assessment.kept.add(podName(eviction.pod))
+    else if (eviction.budget) assessment.obstacles.push(problem)
   }
 
+  assessment.podsToEvict = sortForEviction(
+    assessment.podsToEvict.filter((pod) => !assessment.kept.has(podName(pod))),
+    destinations.unplaced,
+  )
+}
+
+/** The losses of this node that the user has to accept, one of each kind for an application. */
+const selectLosses = (losses: readonly Loss[], { kind, node, standalone }: Intent): Loss[] => {
   const isRelevant = ({ loses, application, problem }: Loss): boolean => {
     if (problem.machine !== node) return false
-    if (loses === 'pod' && standalone !== 'refuse') return false
+    if (loses === 'pod' && (standalone ?? 'refuse') !== 'refuse') return false
 
     const isAddOnRestart = kind === 'upgrade' && restartableAddOns.includes(application)
     return !isAddOnRestart
   }
 
+  const getKey = ({ application, problem }: Loss): string =>
+    `${application} ${problem.code} ${problem.data.claim}`
+  return [...new Map(losses.filter(isRelevant).map((loss) => [getKey(loss), loss])).values()]
+}
+
+/** Predicts what a drain of this node would do. */
+export const assessWorkloads = (
+  state: DrainState,
+  node: string,
+  drainIntent: DrainIntent,
+  knowledge: DrainKnowledge = { ledger: new EvictionLedger(), evidence: new Map() },
+): DrainAssessment => {
+  const { kind, leaving = [node], staying } = drainIntent
+  const intent: Intent = { ...drainIntent, ...knowledge, node, leaving }
+
+  const pods = state.pods.filter((pod) => getNodeName(pod) === node)
+  const movablePods = pods.filter((pod) => isMovable(pod) && !isPodTerminating(pod))
+  const destinations = predictDestinations(state, leaving, staying)
+  const placedPods = movablePods.filter((pod) => !destinations.unplaced.has(pod))
+
+  const assessment: DrainAssessment = {
+    state,
+    pods,
+    losses: predictLosses(state, leaving, kind, staying, destinations),
+    obstacles: [],
+    kept: new Set(),
+    jobPods: [],
+    singleReplicas: chooseRestarts(state, placedPods, intent, intent.evidence),
+    podsToEvict: [],
+    exempt: new Set(destinations.stranded.map(({ application }) => application)),
+    delayed: [],
+    destinations,
+    victims: [],
+    lastReplicas: [],
+  }
+
+  // Kubernetes deletes the pods of an unreachable node in any case. Only their data is at stake.
+  if (state.nodes.some((other) => other.metadata.name === node && isNodeUnreachable(other))) {
+    const keptPods = movablePods.filter((pod) => staysAnyway(pod, destinations, intent))
+    const dataLosses = pods.filter(isMovable).flatMap((pod) => findDataLoss(pod, state, kind) ?? [])
+
+    return {
+      ...assessment,
+      losses: selectLosses(
+        [...assessment.losses, ...(kind === 'remove' ? dataLosses : [])],
+        intent,
+      ),
+      kept: new Set(keptPods.map(podName)),
+      singleReplicas: { restarts: new Map(), obstacles: new Map() },
+      podsToEvict: movablePods.filter((pod) => !keptPods.includes(pod)),
+    }
+  }
+
+  const { restarts } = assessment.singleReplicas
+  for (const pod of movablePods) {
+    if (!restarts.has(getApplicationName(pod))) assessPod(pod, assessment, intent)
+  }
+
+  const daemonPods = kind === 'reboot' ? pods.filter(isDeletedBeforeReboot).filter(isServing) : []
+  for (const pod of daemonPods) assessDaemonPod(pod, assessment, intent)
+
+  assessEvictions(assessment, intent)
+
+  const { podsToEvict } = assessment
+  const preemptions = destinations.preemptions.filter(({ pod }) => podsToEvict.includes(pod))
+  const victims = listVictims(state, preemptions)
+  const losses = [...assessment.losses, ...victims.flatMap(({ loss }) => loss ?? [])]
+
   return {
-    losses: [
-      ...predictLosses(workloads, leaving, kind, staying).filter(isRelevant),
-      ...replicaLosses,
-    ],
-    obstacles,
-    kept,
-    stranded: strandedNames,
-    delayed: blocked.filter((eviction) => !hopeless.includes(eviction)),
-    lastReplicas: listMovingReplicas(workloads, leaving, listPodsToEvict()),
-    pods: workloads.pods.filter((pod) => pod.spec?.nodeName === node),
+    ...assessment,
+    losses: selectLosses(losses, intent),
+    victims,
+    lastReplicas: listMovingReplicas(state, leaving, [...podsToEvict, ...restarts.values()]),
   }
 }
 
-/**
- * A copy of the node that is Ready, uncordoned, and free of Kubernetes' and quorate's own taints.
- */
-const toSchedulable = (node: Node): Node => {
-  const taints = (node.spec?.taints ?? []).filter(
-    ({ key }) => !/^(node\.kubernetes\.io|quorate\.dev)\//.test(key),
-  )
-  const uncordonedNode = { ...node, spec: { taints } }
-  if (isReady(node)) return uncordonedNode
+/** Throws the obstacles, and also the losses unless the user accepts them. */
+export const requireDrainable = (
+  { obstacles, losses }: Pick<DrainAssessment, 'obstacles' | 'losses'>,
+  acceptLoss = false,
+): void => {
+  const lossProblems = acceptLoss ? [] : losses.map(({ problem }) => problem)
+  const errors = [...obstacles, ...lossProblems].map((problem) => new ProblemError(problem))
 
-  const conditions = [{ type: 'Ready', status: 'True' }]
-  return { ...uncordonedNode, status: { ...node.status, conditions } }
-}
-
-/**
- * Assesses a drain for a plan. Other nodes that an interrupted run of the same command left
- * cordoned count as schedulable, because the command uncordons them first. Likewise, the starting
- * pods of the applications that it first waits for (`listAwaited`) count as ready.
- */
-export const assessDrain = async (
-  access: ApiAccess,
-  node: string,
-  intent: DrainIntent,
-  listAwaited: (node: Node) => string[] = () => [],
-): Promise<DrainAssessment> => {
-  const workloads = await readCachedWorkloads(access)
-  const { kind } = intent
-
-  const willBeUncordoned = (other: Node): boolean =>
-    returnsToService(kind) &&
-    other.metadata.name !== node &&
-    getCordonReason(other) === cordonReasons[kind]
-  const nodes = workloads.nodes.map((other) =>
-    willBeUncordoned(other) ? toSchedulable(other) : other,
-  )
-
-  const otherNodes = nodes.filter(({ metadata }) => metadata.name !== node)
-  const awaited = new Set(returnsToService(kind) ? otherNodes.flatMap(listAwaited) : [])
-  const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
-  const pods = workloads.pods.map((pod) =>
-    isStarting(pod) && awaited.has(getApplicationName(pod)) ? { ...pod, status } : pod,
-  )
-
-  const assessment = assessWorkloads(
-    { ...workloads, nodes, pods },
-    node,
-    intent,
-    getEvictedApplications(access),
-  )
-
-  const podsToEvict = workloads.pods.filter(
-    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !assessment.kept.has(podName(pod)),
-  )
-  const recreationLosses = await queryApiServer(access, (client) =>
-    findRecreationLosses(client, podsToEvict),
-  )
-
-  return { ...assessment, losses: [...assessment.losses, ...recreationLosses] }
+  if (errors.length === 1) throw errors[0]
+  if (errors.length > 1) throw new AggregateError(errors)
 }

@@ -18,6 +18,7 @@ export interface Budget extends KubernetesObject {
     expectedPods?: number
     desiredHealthy?: number
     currentHealthy?: number
+    disruptionsAllowed?: number
   }
 }
 
@@ -39,17 +40,17 @@ const neverAllowsEviction = ({ metadata, status }: Budget): boolean =>
   (status?.desiredHealthy ?? 0) >= (status?.expectedPods ?? 0)
 
 /**
- * Whether a budget refuses the eviction of this pod now, and would allow it with more ready pods
- * (Kubernetes: pkg/registry/core/pod/storage/eviction.go).
+ * How many ready pods a budget needs before it allows the eviction of this one (Kubernetes:
+ * pkg/registry/core/pod/storage/eviction.go). Zero if more ready pods would make no difference.
  */
-export const lacksReadyPods = (budget: Budget, pod: Pod): boolean => {
-  const { observedGeneration, currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {}
-  if (observedGeneration !== budget.metadata.generation) return false
-  if (canIgnoreBudget(pod) || neverAllowsEviction(budget)) return false
-  if (isReady(pod)) return currentHealthy <= desiredHealthy
-  if (budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow') return false
+export const countNeededPods = (budget: Budget, pod: Pod): number => {
+  const { observedGeneration, desiredHealthy = 0 } = budget.status ?? {}
+  if (observedGeneration !== budget.metadata.generation) return 0
+  if (canIgnoreBudget(pod) || neverAllowsEviction(budget)) return 0
+  if (isReady(pod)) return desiredHealthy + 1
+  if (budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow') return 0
 
-  return currentHealthy < Math.max(desiredHealthy, 1)
+  return Math.max(desiredHealthy, 1)
 }
 
 const hasOwner = ({ metadata }: KubernetesObject): boolean =>
@@ -60,7 +61,7 @@ const hasOwner = ({ metadata }: KubernetesObject): boolean =>
  * release the pod when its node is cordoned, so such a budget does not block a drain. They are
  * recognised by owning the budget or the pod.
  */
-const isOperatorManaged = (pod: Pod, budget: Budget): boolean =>
+export const isOperatorManaged = (pod: Pod, budget: Budget): boolean =>
   hasOwner(budget) ||
   (hasOwner(pod) &&
     !['apps/v1', 'batch/v1', 'v1'].includes(getControllerRef(pod)?.apiVersion ?? ''))

@@ -26,10 +26,14 @@ export const isDeletedBeforeReboot = (pod: Pod): boolean =>
 
 /**
  * Stops DaemonSet pods, such as an ingress controller, before their drained node shuts down.
- * Otherwise, Services would send requests to them until the node becomes NotReady. Returns the pods
- * that have not terminated a minute after their grace period.
+ * Otherwise, Services would send requests to them until the node becomes NotReady. Leaves the `kept`
+ * pods, and returns the others that have not terminated a minute after their grace period.
  */
-export const terminateDaemonPods = async (access: ApiAccess, name: string): Promise<string[]> => {
+export const terminateDaemonPods = async (
+  access: ApiAccess,
+  name: string,
+  kept: readonly string[] = [],
+): Promise<string[]> => {
   // Services no longer route to the pods of an unreachable node.
   if (isNodeUnreachable(await readNode(access, name))) return []
 
@@ -39,11 +43,14 @@ export const terminateDaemonPods = async (access: ApiAccess, name: string): Prom
 
   // NoExecute would also delete the pods that the drain left on the node. NoSchedule only keeps a
   // DaemonSet from replacing its pod, which must then be deleted explicitly.
-  const taint = { key: awayTaintKey, effect: pods.some(isMovable) ? 'NoSchedule' : 'NoExecute' }
+  const hasKeptPods = kept.length > 0 || pods.some(isMovable)
+  const taint = { key: awayTaintKey, effect: hasKeptPods ? 'NoSchedule' : 'NoExecute' }
   await queryApiServer(access, (client) => changeTaint(client, name, taint, true))
 
   const mustStop = (pod: Pod): boolean =>
-    getControllerRef(pod)?.kind === 'DaemonSet' && !tolerates(pod, taint)
+    getControllerRef(pod)?.kind === 'DaemonSet' &&
+    !tolerates(pod, taint) &&
+    !kept.includes(podName(pod))
   let remainingPods = pods.filter(mustStop)
   const graceMs = Math.max(0, ...remainingPods.map(getGracePeriodMs))
 

@@ -1,69 +1,102 @@
-// Follows the evictions that a running drain is refused.
+// Follows the evictions for which a running drain has to wait.
 
 import { realClock } from '../base/clock.js'
-import { getApplicationName, type Pod } from '../client/kubernetes-pod.js'
-import { ProblemError } from '../model/problem.js'
+import { getApplicationName, isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
 import type { ApiAccess } from './access.js'
 import {
   awaitsNode,
   type BlockedEviction,
-  findBlockedEvictions,
+  findBlockedEviction,
   isBlockedForGood,
-  isOverdue,
-  toEvictionProblem,
+  isOverdueFor,
 } from './blocked-evictions.js'
-import { getEvictedApplications } from './paced-eviction.js'
-import { type PodFailure, trackStuckPods } from './stuck-pods.js'
-import { readWorkloads } from './workloads.js'
+import { findPodBudgets } from './budgets.js'
+import { fitsNowhere } from './destinations.js'
+import { type DrainState, getReplicas, readDrainState } from './drain-state.js'
+import { getLedger } from './ledger.js'
+import { diagnosePod, type PodFailure, trackStuckPods } from './stuck-pods.js'
 
 /** Each look lists all pods of the cluster. */
 const intervalMs = 2000
 
-/**
- * Creates a function that explains why pods were not evicted. It throws pod-budget-not-met or
- * pod-not-recreated once waiting cannot help.
- */
-export const watchRefusedEvictions = (
-  access: ApiAccess,
-  node: string,
-  stranded: ReadonlySet<string>,
-): ((refusedPods: readonly Pod[]) => Promise<BlockedEviction[]>) => {
+export interface WaitReview {
+  blocked: BlockedEviction[]
+  /** Those of them for which waiting cannot help. */
+  hopeless: BlockedEviction[]
+  /** Replacements that fit on no node, so that no eviction waits for them. */
+  unplacedUids: ReadonlySet<string | undefined>
+}
+
+export type WaitReviewer = (
+  waitingPods: readonly Pod[],
+  exempt: ReadonlySet<string>,
+) => Promise<WaitReview>
+
+export const noWaits: WaitReview = { blocked: [], hopeless: [], unplacedUids: new Set() }
+
+/** Creates a function that explains why pods were not evicted. */
+export const watchWaitingEvictions = (access: ApiAccess, node: string): WaitReviewer => {
   const clock = access.clock ?? realClock
+  const ledger = getLedger(access)
   const findStuck = trackStuckPods(clock)
   /** The pods that have waited for a node, so that their age proves nothing. */
   const delayedUids = new Set<string | undefined>()
-  let evictions: BlockedEviction[] = []
+  let review = noWaits
   let nextLookMs = 0
 
-  return async (refusedPods) => {
-    if (refusedPods.length === 0) return []
-    if (clock.nowMs() < nextLookMs) return evictions
-
-    const workloads = await readWorkloads(access)
-    nextLookMs = clock.nowMs() + intervalMs
-    evictions = findBlockedEvictions(workloads, refusedPods, stranded)
-
-    const otherNodes = workloads.nodes.filter(({ metadata }) => metadata.name !== node)
-    const failures = evictions.flatMap((eviction) => eviction.failures)
+  const findHopeless = (blocked: BlockedEviction[], { nodes }: DrainState): BlockedEviction[] => {
+    const otherNodes = nodes.filter(({ metadata }) => metadata.name !== node)
+    const failures = blocked.flatMap((eviction) => eviction.failures)
     const delayed = failures.filter((failure) => awaitsNode(failure, otherNodes))
     for (const { pod } of delayed) delayedUids.add(pod?.metadata.uid)
 
     const stuck = findStuck(failures.filter((failure) => !delayed.includes(failure)))
 
-    for (const eviction of evictions) {
-      const isMoving = getEvictedApplications(access).has(getApplicationName(eviction.pod))
+    return blocked.filter((eviction) => {
+      const isMoving = ledger.isMoving(getApplicationName(eviction.pod))
       const isStuck = (failure: PodFailure): boolean => {
         if (stuck.includes(failure)) return true
         if (isMoving || delayedUids.has(failure.pod?.metadata.uid)) return false
 
-        return isOverdue(failure, eviction)
+        return isOverdueFor(failure, eviction)
       }
 
-      if (isBlockedForGood(eviction, otherNodes, isStuck)) {
-        throw new ProblemError(toEvictionProblem(eviction))
-      }
+      return isBlockedForGood(eviction, otherNodes, isStuck)
+    })
+  }
+
+  return async (waitingPods, exempt) => {
+    if (waitingPods.length === 0) return noWaits
+    if (clock.nowMs() < nextLookMs) return { ...review, hopeless: [] }
+
+    const state = await readDrainState(access)
+    nextLookMs = clock.nowMs() + intervalMs
+
+    const waitingUids = new Set(waitingPods.map(({ metadata }) => metadata.uid))
+    const pods = state.pods.filter(
+      (pod) => waitingUids.has(pod.metadata.uid) && !isPodTerminating(pod),
+    )
+    const peers = new Set(pods.flatMap((pod) => getReplicas(state, pod).pods))
+    const unplacedPods = [...peers].filter((pod) => fitsNowhere(pod, state, [node]))
+
+    const explain = (pod: Pod): BlockedEviction | undefined => {
+      const replicas = getReplicas(state, pod)
+
+      return findBlockedEviction(pod, {
+        replicas,
+        unreplaced: ledger.findUnreplaced(replicas, (other) => unplacedPods.includes(other)),
+        isExempt: exempt.has(replicas.application),
+        budgets: state.budgets,
+        listBudgetPods: (budget) =>
+          state.pods.filter((other) => findPodBudgets(other, [budget]).length > 0),
+        diagnose: (other) => diagnosePod(other, state),
+      })
     }
 
-    return evictions
+    const blocked = pods.flatMap((pod) => explain(pod) ?? [])
+    const unplacedUids = new Set(unplacedPods.map(({ metadata }) => metadata.uid))
+
+    review = { blocked, hopeless: findHopeless(blocked, state), unplacedUids }
+    return review
   }
 }

@@ -16,7 +16,7 @@ import { type ApiAccess, queryApiServer } from './access.js'
 import { readNode } from './cordon.js'
 import { deletePodsInSequence, isMovable, listPodsOnNode } from './pods.js'
 import { changeTaint } from './taints.js'
-import { listAttachedVolumes, listPinnedVolumes } from './volumes.js'
+import { listAttachedVolumes, listPinnedVolumes, readBoundClaims } from './volumes.js'
 
 /**
  * With this taint on a node that is not Ready, Kubernetes deletes its pods and detaches their
@@ -121,7 +121,7 @@ const findReturningPods = (pods: readonly Pod[], { spec }: Node): Pod[] => {
  */
 export const releaseNode = async (access: ApiAccess, node: string): Promise<ReleasedWorkloads> => {
   const { pods, volumes } = await readMovableWorkloads(access, node)
-  const localClaims = (await queryApiServer(access, listPinnedVolumes))
+  const localClaims = listPinnedVolumes(await queryApiServer(access, readBoundClaims))
     .filter(({ isLocal }) => isLocal)
     .map(({ claim }) => claim)
 

@@ -2,45 +2,26 @@
 // a controller. An application is the owner of a pod, such as a Deployment. `leaving` names the
 // nodes that are drained, `staying` those that the cluster will have.
 
-import {
-  cordonTaint,
-  hasRegistered,
-  isNodeUnreachable,
-  type Node,
-} from '../client/kubernetes-node.js'
+import { isNodeUnreachable } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
-  isLongRunning,
   isPodTerminating,
   isStandalone,
   listVolumeClaims,
   type Pod,
   podName,
-  tolerates,
 } from '../client/kubernetes-pod.js'
-import { compareLargestFirst } from '../client/kubernetes-pod-requests.js'
 import { matchesNodeSelector } from '../client/kubernetes-selector.js'
-import { getAffinityTerms } from '../impact/scheduler/affinity-terms.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
-import type { ApiAccess } from './access.js'
-import { Placement } from './placement.js'
-import { isMovable } from './pods.js'
-import { readCachedWorkloads, type Workloads } from './workloads.js'
-
-/** Why a node is drained. After a reboot or a kubelet upgrade, it accepts pods again. */
-export type DrainKind = 'drain' | 'reboot' | 'upgrade' | 'remove'
-
-type SchedulingState = Omit<Workloads, 'budgets'>
-
-/** An application that has no ready replica on the remaining nodes, and fits on none of them. */
-export interface StrandedApplication {
-  application: string
-  /** Its pods on the nodes that leave, the ready ones first. */
-  pods: [Pod, ...Pod[]]
-  reason: string
-}
+import {
+  predictDestinations,
+  type SchedulingState,
+  type StrandedApplication,
+} from './destinations.js'
+import type { DrainKind } from './intent.js'
+import { getNodeName, isMovable } from './pods.js'
 
 const consequences: Readonly<Record<DrainKind, { replica: string; pod: string }>> = {
   drain: { replica: 'stops until a node fits', pod: 'is deleted' },
@@ -53,109 +34,6 @@ const consequences: Readonly<Record<DrainKind, { replica: string; pod: string }>
     replica: 'stays there, and the new kubelet may restart it',
     pod: 'stays there, and the new kubelet may stop it',
   },
-}
-
-const getNodeName = ({ spec }: Pod): string => spec?.nodeName ?? ''
-
-const followsOtherPods = (pod: Pod): boolean => getAffinityTerms(pod).length > 0
-
-/**
- * Sorts ready pods first, and then the largest. Pods with a pod affinity come after the others,
- * because they fit only if the pods that they follow do.
- */
-const comparePods = (a: Pod, b: Pod): number =>
-  Number(isReady(b)) - Number(isReady(a)) ||
-  Number(followsOtherPods(a)) - Number(followsOtherPods(b)) ||
-  compareLargestFirst(a, b)
-
-/**
- * Groups the pods on leaving nodes by application. Omits applications with a ready replica on a
- * remaining node.
- */
-const groupLastReplicas = (
-  state: SchedulingState,
-  leaving: readonly string[],
-): Map<string, StrandedApplication['pods']> => {
-  const pods = state.pods.filter(
-    (pod) => isMovable(pod) && !isPodTerminating(pod) && !isStandalone(pod),
-  )
-  const movingPods = pods.filter((pod) => leaving.includes(getNodeName(pod))).sort(comparePods)
-
-  const podsByApplication = new Map<string, StrandedApplication['pods']>()
-  for (const pod of movingPods) {
-    const replicas = podsByApplication.get(getApplicationName(pod))
-    if (replicas) replicas.push(pod)
-    else podsByApplication.set(getApplicationName(pod), [pod])
-  }
-
-  const servingNodes = new Set(
-    state.nodes
-      .filter((node) => isReady(node) && !leaving.includes(node.metadata.name))
-      .map(({ metadata }) => metadata.name),
-  )
-  for (const pod of pods) {
-    if (servingNodes.has(getNodeName(pod)) && isReady(pod)) {
-      podsByApplication.delete(getApplicationName(pod))
-    }
-  }
-
-  return podsByApplication
-}
-
-/** A pod of an application whose ready replicas all move, and the nodes that it may move to. */
-export interface MovingReplica {
-  pod: Pod
-  nodes: Node[]
-}
-
-export const listMovingReplicas = (
-  state: SchedulingState,
-  leaving: readonly string[],
-  podsToEvict: readonly Pod[],
-): MovingReplica[] => {
-  const placement = new Placement(state, leaving)
-  const moves = (pod: Pod): boolean =>
-    isReady(pod) && isLongRunning(pod) && podsToEvict.includes(pod)
-
-  return [...groupLastReplicas(state, leaving).values()]
-    .flatMap((pods) => pods.find(moves) ?? [])
-    .map((pod) => ({ pod, nodes: placement.listNodes(pod) }))
-}
-
-/**
- * Finds the applications that cannot run without the `leaving` nodes. Applications compete for the
- * capacity of the other nodes. The largest pods are placed first, which leaves the fewest
- * unschedulable.
- */
-export const findStrandedApplications = (
-  state: SchedulingState,
-  leaving: readonly string[],
-  staying: readonly string[] = [],
-): StrandedApplication[] => {
-  const { nodes, volumes } = state
-
-  // Nothing is known about a node that has yet to join, so any pod without a local volume is
-  // assumed to fit there.
-  const hasJoiningNode = staying.some(
-    (name) => !nodes.some((node) => node.metadata.name === name && hasRegistered(node)),
-  )
-  const hasLocalVolume = (pod: Pod): boolean =>
-    volumes.some(({ claim, isLocal }) => isLocal && listVolumeClaims(pod).includes(claim))
-  const fitsJoiningNode = (pod: Pod): boolean => hasJoiningNode && !hasLocalVolume(pod)
-
-  const placement = new Placement(state, leaving)
-  const stranded: StrandedApplication[] = []
-  for (const [application, pods] of groupLastReplicas(state, leaving)) {
-    if (pods.some((pod) => placement.place(pod) || fitsJoiningNode(pod))) continue
-
-    const [firstPod] = pods
-    const cordonNote = tolerates(firstPod, cordonTaint)
-      ? `; it tolerates the taint ${cordonTaint.key}, so it would return to ${getNodeName(firstPod)}`
-      : ''
-    stranded.push({ application, pods, reason: placement.explain(firstPod) + cordonNote })
-  }
-
-  return stranded
 }
 
 /**
@@ -226,6 +104,7 @@ export const predictLosses = (
   leaving: readonly string[],
   kind: DrainKind,
   staying: readonly string[] = [],
+  destinations = predictDestinations(state, leaving, staying),
 ): Loss[] => {
   const reachableLeavingNodes = state.nodes
     .filter((node) => !isNodeUnreachable(node) && leaving.includes(node.metadata.name))
@@ -235,7 +114,7 @@ export const predictLosses = (
   const volumeLosses = kind === 'remove' ? findVolumeLosses(state, leaving) : []
 
   const replicaLosses: Loss[] = []
-  for (const stranded of findStrandedApplications(state, leaving, staying)) {
+  for (const stranded of destinations.stranded) {
     const servingPod = stranded.pods.find((pod) => isReady(pod) && isAffected(pod))
     if (!servingPod) continue
 
@@ -251,11 +130,3 @@ export const predictLosses = (
 
   return [...volumeLosses, ...replicaLosses, ...podLosses]
 }
-
-/** Runs `predictLosses` on the current state of the cluster. Changes nothing. */
-export const predictCurrentLosses = async (
-  access: ApiAccess,
-  leaving: readonly string[],
-  kind: DrainKind,
-  staying: readonly string[] = [],
-): Promise<Loss[]> => predictLosses(await readCachedWorkloads(access), leaving, kind, staying)

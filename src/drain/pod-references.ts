@@ -1,8 +1,11 @@
+import { getOrCreate } from '../base/get-or-create.js'
 import type { NodeClient } from './access.js'
 
 interface Reference {
   name?: string
   optional?: boolean
+  key?: string
+  items?: { key: string }[]
 }
 
 interface Container {
@@ -13,7 +16,7 @@ interface Container {
 interface Volume {
   name: string
   configMap?: Reference
-  secret?: { secretName?: string; optional?: boolean }
+  secret?: Reference & { secretName?: string }
   projected?: { sources?: { configMap?: Reference; secret?: Reference }[] }
 }
 
@@ -22,17 +25,25 @@ export interface PodTemplate {
   spec: { containers?: Container[]; initContainers?: Container[]; volumes?: Volume[] }
 }
 
-const listRequiredNames = (references: readonly (Reference | undefined)[]): string[] => {
-  const names = new Set<string>()
+/** The required keys of each object, by its name. */
+type RequiredKeys = Map<string, Set<string>>
+
+const listRequiredKeys = (references: readonly (Reference | undefined)[]): RequiredKeys => {
+  const keysByName: RequiredKeys = new Map()
   for (const reference of references) {
-    if (reference?.name && !reference.optional) names.add(reference.name)
+    if (!reference?.name || reference.optional) continue
+
+    const keys = getOrCreate(keysByName, reference.name, () => new Set())
+    for (const { key } of [reference, ...(reference.items ?? [])]) {
+      if (key) keys.add(key)
+    }
   }
 
-  return [...names]
+  return keysByName
 }
 
-/** The names of the objects without which the kubelet does not start a pod. */
-const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', string[]> => {
+/** The objects without which the kubelet does not start a pod. */
+const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', RequiredKeys> => {
   const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])]
   const envValues = containers.flatMap(({ env = [] }) => env.map(({ valueFrom }) => valueFrom))
   const envSources = containers.flatMap(({ envFrom = [] }) => envFrom)
@@ -40,12 +51,12 @@ const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', s
   const projectedSources = volumes.flatMap((volume) => volume.projected?.sources ?? [])
 
   return {
-    ConfigMap: listRequiredNames([
+    ConfigMap: listRequiredKeys([
       ...envValues.map((value) => value?.configMapKeyRef),
       ...envSources.map((source) => source.configMapRef),
       ...[...volumes, ...projectedSources].map((source) => source.configMap),
     ]),
-    Secret: listRequiredNames([
+    Secret: listRequiredKeys([
       ...envValues.map((value) => value?.secretKeyRef),
       ...envSources.map((source) => source.secretRef),
       ...projectedSources.map((source) => source.secret),
@@ -60,16 +71,58 @@ const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', s
 const metadataOnly = { accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1' }
 
 /**
- * Names a ConfigMap or Secret that a new pod needs and that does not exist. A running pod keeps its
- * copy, so the problem would show only after an eviction.
+ * Tests for keys without reading their values: a JSON patch fails if it moves a key that does not
+ * exist. The patch is a dry run, and would change nothing anyway.
+ */
+const lacksAnyKey = async (client: NodeClient, path: string, keys: string[]): Promise<boolean> => {
+  const { status, body } = await client.raw('PATCH', `${path}?dryRun=All`, {
+    headers: { ...metadataOnly, 'content-type': 'application/json-patch+json' },
+    body: keys.map((key) => ({ op: 'move', from: `/data/${key}`, path: `/data/${key}` })),
+    deadlineMs: 40_000,
+  })
+
+  // An admission policy can respond with the same status, but then gives a cause.
+  return status === 422 && !/denied|"causes"/.test(body.toString('utf8'))
+}
+
+const findMissingSecretKey = async (
+  client: NodeClient,
+  path: string,
+  keys: string[],
+): Promise<string | undefined> => {
+  if (!(await lacksAnyKey(client, path, keys))) return undefined
+
+  for (const key of keys) {
+    if (await lacksAnyKey(client, path, [key])) return key
+  }
+
+  return undefined
+}
+
+const findMissingConfigMapKey = async (
+  client: NodeClient,
+  path: string,
+  keys: string[],
+): Promise<string | undefined> => {
+  const configMap = await client.find<{ data?: object; binaryData?: object }>(path)
+  const presentKeys = Object.keys({ ...configMap?.data, ...configMap?.binaryData })
+
+  return keys.find((key) => !presentKeys.includes(key))
+}
+
+/**
+ * Names a ConfigMap or Secret, or a key in one, that a new pod needs and that does not exist. A
+ * running pod keeps its copy, so the problem would show only after an eviction.
  */
 export const findMissingReference = async (
   client: NodeClient,
   namespace: string,
   template: PodTemplate,
 ): Promise<string | undefined> => {
-  for (const [kind, names] of Object.entries(listReferences(template))) {
-    for (const name of names) {
+  for (const [kind, keysByName] of Object.entries(listReferences(template))) {
+    const findMissingKey = kind === 'Secret' ? findMissingSecretKey : findMissingConfigMapKey
+
+    for (const [name, keys] of keysByName) {
       const path = await client.getObjectPath({
         apiVersion: 'v1',
         kind,
@@ -77,6 +130,10 @@ export const findMissingReference = async (
       })
       const { status } = await client.raw('GET', path, { headers: metadataOnly })
       if (status === 404) return `the ${kind} ${name} does not exist`
+      if (status !== 200 || keys.size === 0) continue
+
+      const key = await findMissingKey(client, path, [...keys])
+      if (key !== undefined) return `the ${kind} ${name} has no key ${key}`
     }
   }
 

@@ -42,3 +42,5 @@ export const deletePodsInSequence = async (
     await queryApiServer(access, (client) => client.delete(path))
   }
 }
+
+export const getNodeName = ({ spec }: Pod): string => spec?.nodeName ?? ''

@@ -3,23 +3,11 @@
 
 import { parseMilliValue } from '../base/quantity.js'
 import { parseApiError } from '../client/kubernetes-error.js'
-import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
-import {
-  getApplicationName,
-  getControllerRef,
-  isPodTerminating,
-  type Pod,
-  podName,
-} from '../client/kubernetes-pod.js'
-import type { Loss } from '../model/plan.js'
-import { type Problem, problem } from '../model/problem.js'
+import { getControllerRef, type Pod } from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
+import type { Controller } from './controllers.js'
 import { findMissingReference, type PodTemplate } from './pod-references.js'
-import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
-
-interface Controller extends KubernetesObject {
-  spec?: { template?: PodTemplate; volumeClaimTemplates?: KubernetesObject[] }
-}
+import { isBelowPartition } from './revisions.js'
 
 /**
  * The service accounts with which kube-controller-manager creates pods. The dry run impersonates
@@ -35,7 +23,6 @@ const controllerServiceAccounts: Readonly<Record<string, string>> = {
 
 /** Longer than the 34 s that an API server gives the webhooks of a request. */
 const admissionTimeoutMs = 40_000
-const parallelControllers = 16
 
 /**
  * Whether a quota refused the pod although its usage is within the limits. An evicted pod frees its
@@ -111,76 +98,43 @@ const findAdmissionRefusal = async (
   if (status === 400 || status === 422) return undefined
   if (status !== 403) throw error
 
-  const isInconclusive =
-    /cannot (impersonate|create) resource|being terminated/.test(error.text) ||
-    isQuotaOnlyFull(error.text)
+  const isInconclusive = /cannot (impersonate|create) resource|being terminated/.test(error.text)
   return isInconclusive ? undefined : error.text.replace(/^pods "[^"]*" is forbidden: /, '')
 }
 
+export interface Recreation {
+  /** Why the controller could not start another pod, even after this one is gone. */
+  blocker?: string | undefined
+  /** A ResourceQuota has room for another pod only after this one is gone. */
+  isQuotaFull?: boolean
+}
+
 /**
- * Why the controller of a running pod could not start another one now: Pod Security, a policy, a
- * quota or a webhook rejects it, or an object that it needs is gone. None of them affects a pod
- * that already runs. Undefined if it could, or if the controller is not built into Kubernetes.
+ * Tests whether the controller of a running pod could start another one now. Pod Security, a
+ * policy, a quota or a webhook may reject it, or an object that it needs may be gone. None of them
+ * affects a pod that already runs. Finds nothing if the controller is not built into Kubernetes.
  */
-export const findRecreationBlocker = async (
-  client: NodeClient,
-  pod: Pod,
-): Promise<string | undefined> => {
+export const testRecreation = async (client: NodeClient, pod: Pod): Promise<Recreation> => {
   const owner = getControllerRef(pod)
   const serviceAccount = owner && controllerServiceAccounts[`${owner.apiVersion} ${owner.kind}`]
-  if (!owner || !serviceAccount) return undefined
+  if (!owner || !serviceAccount) return {}
 
   const namespace = pod.metadata.namespace ?? 'default'
   const path = await client.getObjectPath({ ...owner, metadata: { name: owner.name, namespace } })
   const controller = await client.find<Controller>(path)
-  const template = controller?.spec?.template
-  if (!controller || !template) return undefined
+  if (!controller?.spec?.template) return {}
 
+  const source = isBelowPartition(controller, pod) ? pod : controller.spec.template
+  const template = source as object as PodTemplate
   const replacement = buildNextPod(controller, template)
   const refusal = await findAdmissionRefusal(client, namespace, serviceAccount, replacement)
-  return refusal ?? findMissingReference(client, namespace, template)
+  const isQuotaFull = refusal !== undefined && isQuotaOnlyFull(refusal)
+  if (refusal && !isQuotaFull) return { blocker: refusal }
+
+  return { blocker: await findMissingReference(client, namespace, template), isQuotaFull }
 }
 
-/**
- * Finds the applications whose ready pods would not be recreated after an eviction. Tests one pod
- * of each application, and changes nothing.
- */
-export const findRecreationLosses = async (
+export const findRecreationBlocker = async (
   client: NodeClient,
-  pods: readonly Pod[],
-): Promise<Loss[]> => {
-  const podByApplication = new Map<string, Pod>()
-  for (const pod of pods) {
-    if (isReady(pod) && !isPodTerminating(pod) && getControllerRef(pod)) {
-      podByApplication.set(getApplicationName(pod), pod)
-    }
-  }
-
-  if (podByApplication.size === 0) return []
-
-  const findBlockingWebhook = await createBlockingWebhookFinder(client)
-
-  const findLoss = async ([application, pod]: [string, Pod]): Promise<Loss | undefined> => {
-    const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? 'default' }
-    const location = pod.spec?.nodeName ? { machine: pod.spec.nodeName } : {}
-    const toLoss = (cause: Problem): Loss => ({ loses: 'replica', application, problem: cause })
-
-    const reason = await findRecreationBlocker(client, pod)
-    if (reason) return toLoss(problem('pod-not-recreated', { ...data, reason }, location))
-
-    const webhook = await findBlockingWebhook(pod)
-    if (webhook) return toLoss(problem('webhook-blocks-itself', { ...data, webhook }, location))
-
-    return undefined
-  }
-
-  const queue = [...podByApplication]
-  const losses: Loss[] = []
-  while (queue.length > 0) {
-    const batch = queue.splice(0, parallelControllers)
-    const results = await Promise.all(batch.map(findLoss))
-    losses.push(...results.filter((loss) => loss !== undefined))
-  }
-
-  return losses
-}
+  pod: Pod,
+): Promise<string | undefined> => (await testRecreation(client, pod)).blocker

@@ -53,7 +53,7 @@ const blocksReplacement = async (
  */
 export const createBlockingWebhookFinder = async (
   client: NodeClient,
-): Promise<(pod: Pod) => Promise<string | undefined>> => {
+): Promise<(client: NodeClient, pod: Pod) => Promise<string | undefined>> => {
   const lists = await Promise.all(
     ['mutating', 'validating'].map((kind) =>
       client.list<KubernetesObject & { webhooks?: Webhook[] }>(
@@ -66,9 +66,9 @@ export const createBlockingWebhookFinder = async (
     .flatMap(({ items }) => items.flatMap((item) => item.webhooks ?? []))
     .filter(mustAdmitNewPods)
 
-  return async (pod) => {
+  return async (currentClient, pod) => {
     for (const webhook of webhooks) {
-      if (await blocksReplacement(client, webhook, pod)) return webhook.name
+      if (await blocksReplacement(currentClient, webhook, pod)) return webhook.name
     }
 
     return undefined

@@ -1,24 +1,29 @@
-// Coordinates the drains of workers that reboot or upgrade in one batch. A node waits for its turn
-// if draining it now would take an application's last ready replica (a "loss").
+// Decides when a drain begins. Workers reboot and upgrade in batches, and a node waits for its turn
+// while its pods need another node, or replicas that are not ready yet. Nothing has changed by then.
 
 import { realClock } from '../base/clock.js'
+import { groupBy } from '../base/group-by.js'
 import { until } from '../base/until.js'
 import { whileWaiting } from '../base/waiting.js'
 import { isReady } from '../client/kubernetes-object.js'
-import { getApplicationName, isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
+import {
+  getApplicationName,
+  isPodTerminating,
+  type Pod,
+  podName,
+} from '../client/kubernetes-pod.js'
 import { problemCodes } from '../model/problem-codes.js'
 import type { ApiAccess } from './access.js'
-import {
-  assessWorkloads,
-  type DrainAssessment,
-  type DrainIntent,
-  returnsToService,
-} from './assess.js'
+import { assessWorkloads, type DrainAssessment } from './assess.js'
+import { describeBlockedEviction, describeWait, movesFirst } from './blocked-evictions.js'
+import { isOperatorManaged } from './budgets.js'
+import { type Destinations, predictDestinations } from './destinations.js'
+import { readDrainState } from './drain-state.js'
+import { type DrainIntent, returnsToService } from './intent.js'
+import { type EvictionLedger, getLedger } from './ledger.js'
 import { predictLosses } from './losses.js'
-import { getEvictedApplications } from './paced-eviction.js'
 import { Placement } from './placement.js'
 import { getDeclaredStartMs } from './start-time.js'
-import { readWorkloads, type Workloads } from './workloads.js'
 
 /** How long to wait for another node. Longer than a reboot may take. */
 export const otherNodeTimeoutMs = 1_200_000
@@ -27,115 +32,143 @@ const replicaTimeoutMs = 600_000
 /** Shorter, because a user who accepts the loss may know that the replica never becomes ready. */
 const acceptedLossTimeoutMs = 120_000
 
-/**
- * The nodes that are down for a reboot or an upgrade, shared by all drains with the same access.
- */
-const maintenanceByAccess = new WeakMap<ApiAccess, Set<string>>()
-
 /** Marks the node as back in service, so that drains that wait for it can continue. */
 export const endTurn = (access: ApiAccess, node: string): void =>
-  void maintenanceByAccess.get(access)?.delete(node)
+  getLedger(access).recordReturn(node)
 
 /** Whether this command has taken another node out of service, and will bring it back. */
 export const isOtherNodeAway = (access: ApiAccess, node: string): boolean =>
-  [...(maintenanceByAccess.get(access) ?? [])].some((other) => other !== node)
+  getLedger(access).listOtherAwayNodes(node).length > 0
 
-/** An application with a loss on this node, of which another replica is about to become ready. */
-const findStartingApplication = (
-  workloads: Workloads,
+/** Tells the other drains that the node is down until `endTurn`, and with it the pods that stay. */
+export const holdTurn = (
+  access: ApiAccess,
   node: string,
-  { losses }: DrainAssessment,
-): string | undefined => {
-  const isStarting = (pod: Pod): boolean => {
-    const assignedNode = pod.spec?.nodeName
-    if (isReady(pod) || isPodTerminating(pod) || assignedNode === node) return false
-    if (!assignedNode) return new Placement(workloads, [node]).place(pod)
-
-    return workloads.nodes.some((other) => other.metadata.name === assignedNode && isReady(other))
-  }
-
-  // The other replicas of an application that is not recreated are known to be stuck.
-  return losses
-    .filter(({ problem }) => problem.code !== problemCodes['pod-not-recreated'])
-    .find(({ application }) =>
-      workloads.pods.some((pod) => getApplicationName(pod) === application && isStarting(pod)),
-    )?.application
+  { pods, kept }: DrainAssessment,
+): void => {
+  const stayingPods = pods.filter((pod) => kept.has(podName(pod)))
+  getLedger(access).recordAbsence(node, stayingPods)
 }
 
 /**
- * Waits until a node may be drained, and returns a fresh assessment. Workers reboot and upgrade in
- * batches, so a loss may exist only because another node is down or has just returned. In that case
- * this waits for that node and its replicas, and changes nothing. Call `endTurn` when the node is
- * back.
+ * Whether draining the node now would cost more than after the return of `awayNodes`. Two drains
+ * could otherwise each wait for a pod that fits only on the other's node.
  */
-export const waitForTurn = (
+const needsAwayNodes = (
+  { state, destinations, delayed }: DrainAssessment,
+  node: string,
+  awayNodes: readonly string[],
+  { kind }: DrainIntent,
+): boolean => {
+  const leaving = [node, ...awayNodes]
+  const combined = predictDestinations(state, leaving)
+  const losses = predictLosses(state, leaving, kind, [], combined)
+  if (losses.some(({ loses }) => loses === 'replica')) return true
+
+  const groupUnplaced = ({ unplaced }: Destinations): Map<string, Pod[]> =>
+    groupBy([...unplaced.keys()], getApplicationName)
+  const unplacedAlone = groupUnplaced(destinations)
+  for (const [application, pods] of groupUnplaced(combined)) {
+    if (pods.length > (unplacedAlone.get(application)?.length ?? 0)) return true
+  }
+
+  const isAwaited = ({ pod }: { pod?: Pod }): boolean =>
+    pod !== undefined && (!pod.spec?.nodeName || awayNodes.includes(pod.spec.nodeName))
+  return delayed.some(({ failures }) => failures.length === 0 || failures.some(isAwaited))
+}
+
+/** A pod with a loss on this node, of whose application another replica is about to become ready. */
+const findPodWithStartingReplica = (
+  { state, losses, pods }: DrainAssessment,
+  node: string,
+): Pod | undefined => {
+  const isStarting = (pod: Pod): boolean => {
+    const assignedNode = pod.spec?.nodeName
+    if (isReady(pod) || isPodTerminating(pod) || assignedNode === node) return false
+    if (!assignedNode) return new Placement(state, [node]).place(pod)
+
+    return state.nodes.some((other) => other.metadata.name === assignedNode && isReady(other))
+  }
+
+  const loss = losses
+    .filter(({ problem }) => problem.code === problemCodes['last-replica-without-place'])
+    .find(({ application }) => state.replicas.get(application)?.pods.some(isStarting))
+  return loss && pods.find((pod) => getApplicationName(pod) === loss.application)
+}
+
+/** A pod whose eviction would wait for something that happens without this command. */
+const findDelayedPod = ({ delayed }: DrainAssessment, ledger: EvictionLedger): Pod | undefined =>
+  delayed.find((eviction) => {
+    const { pod, budget, failures } = eviction
+    if (ledger.isMoving(getApplicationName(pod))) return false
+    if (budget && isOperatorManaged(pod, budget)) return false
+
+    return failures.length > 0 && !failures.some((failure) => movesFirst(failure, eviction))
+  })?.pod
+
+/**
+ * Waits until a node may be drained, or until `deadlineMs`. Whether it then can be is for the next
+ * assessment to say. After a reboot or an upgrade, call `endTurn` when the node is back.
+ */
+export const waitForTurn = async (
   access: ApiAccess,
   node: string,
   intent: DrainIntent,
+  deadlineMs: number,
   onWait: (waitingFor: string) => void,
-): Promise<DrainAssessment> => {
+): Promise<void> => {
   const { kind, acceptLoss } = intent
-  const clock = access.clock ?? realClock
-  const nodesInMaintenance = maintenanceByAccess.get(access) ?? new Set<string>()
-  maintenanceByAccess.set(access, nodesInMaintenance)
+  const { signal, clock = realClock } = access
+  const ledger = getLedger(access)
 
   const startedMs = clock.nowMs()
   let currentWait = { subject: 'the list of pods', sinceMs: startedMs, limitMs: 30_000 }
+  let details = currentWait.subject
 
   /** Reports a new wait once. Returns false when its time limit has passed. */
-  const keepWaitingFor = (subject: string, limitMs: number): boolean => {
+  const keepWaitingFor = (subject: string, limitMs: number, description = subject): boolean => {
+    details = description
     if (currentWait.subject !== subject) {
       currentWait = { subject, sinceMs: clock.nowMs(), limitMs }
       onWait(subject)
     }
 
-    return clock.nowMs() - currentWait.sinceMs < limitMs
+    return clock.nowMs() < Math.min(currentWait.sinceMs + currentWait.limitMs, deadlineMs)
   }
 
-  const mustWait = (workloads: Workloads, assessment: DrainAssessment): boolean => {
-    const otherNodes = [...nodesInMaintenance].filter((name) => name !== node)
-    const application = findStartingApplication(workloads, node, assessment)
-
-    const combinedLosses =
-      otherNodes.length > 0 ? predictLosses(workloads, [node, ...otherNodes], kind) : []
-    if (combinedLosses.some(({ loses }) => loses === 'replica')) {
-      return keepWaitingFor(`${otherNodes.join(', ')} to return`, otherNodeTimeoutMs)
+  const mustWait = (assessment: DrainAssessment): boolean => {
+    const awayNodes = returnsToService(kind) ? ledger.listOtherAwayNodes(node) : []
+    if (awayNodes.length > 0 && needsAwayNodes(assessment, node, awayNodes, intent)) {
+      return keepWaitingFor(`${awayNodes.join(', ')} to return`, otherNodeTimeoutMs)
     }
 
-    if (!application) return false
+    const isRefused = assessment.obstacles.length > 0
+    const pod = findPodWithStartingReplica(assessment, node) ?? findDelayedPod(assessment, ledger)
+    if (!pod || isRefused) return false
 
-    const replicas = assessment.pods.filter((pod) => getApplicationName(pod) === application)
-    const declaredMs = Math.max(0, ...replicas.map(getDeclaredStartMs))
-    const limitMs = declaredMs + (acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs)
-    return keepWaitingFor(`another replica of ${application}`, limitMs)
+    const eviction = assessment.delayed.find((other) => other.pod === pod)
+    const subject = describeWait(pod, eviction?.cause ?? 'last-replica')
+    const limitMs =
+      getDeclaredStartMs(pod) + (acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs)
+    return keepWaitingFor(subject, limitMs, eviction && describeBlockedEviction(eviction))
   }
 
-  const attempt = async (): Promise<DrainAssessment | undefined> => {
-    const workloads = await readWorkloads(access)
+  const attempt = async (): Promise<true | undefined> => {
+    const state = await readDrainState(access)
+
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
-    const assessment = assessWorkloads(workloads, node, intent, getEvictedApplications(access))
-    if (!returnsToService(kind)) return assessment
-    if (mustWait(workloads, assessment)) return undefined
+    for (const replicas of state.replicas.values()) ledger.settle(replicas)
+    const assessment = assessWorkloads(state, node, intent, { ledger, evidence: new Map() })
+    if (mustWait(assessment)) return undefined
 
-    nodesInMaintenance.add(node)
-    return assessment
+    if (returnsToService(kind)) holdTurn(access, node, assessment)
+    return true
   }
 
-  const poll = (): Promise<DrainAssessment> =>
-    until(
-      {
-        waitsFor: null,
-        everyMs: 2000,
-        withinMs: Number.POSITIVE_INFINITY,
-        signal: access.signal,
-        clock,
-      },
-      attempt,
-      (lastError) => {
-        throw lastError
-      },
-    )
-
+  const retryOptions = { waitsFor: null, everyMs: 2000, withinMs: Infinity, signal, clock }
   const withinMs = (): number => currentWait.sinceMs + currentWait.limitMs - startedMs
-  return whileWaiting({ waitsFor: () => currentWait.subject, withinMs }, poll)
+
+  await whileWaiting({ waitsFor: () => details, withinMs }, () =>
+    until(retryOptions, attempt, () => true),
+  )
 }

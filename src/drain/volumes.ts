@@ -1,5 +1,10 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { listVolumeClaims, type OwnerReference, type Pod } from '../client/kubernetes-pod.js'
+import {
+  listContainers,
+  listVolumeClaims,
+  type OwnerReference,
+  type Pod,
+} from '../client/kubernetes-pod.js'
 import type { NodeSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from './access.js'
 
@@ -8,11 +13,11 @@ interface VolumeAttachment extends KubernetesObject {
 }
 
 interface VolumeClaim extends KubernetesObject {
-  spec?: { volumeName?: string }
+  spec?: { volumeName?: string; accessModes?: string[] }
 }
 
 interface Volume extends KubernetesObject {
-  spec?: { local?: object; hostPath?: object; nodeAffinity?: { required?: NodeSelector } }
+  spec?: { local?: object; hostPath?: { path: string }; nodeAffinity?: { required?: NodeSelector } }
 }
 
 /** A PersistentVolumeClaim whose volume can be used only on some nodes. */
@@ -52,38 +57,67 @@ export const listAttachedVolumes = async (
   return volumeNames.filter((name) => !volumesInUse.includes(name))
 }
 
-/** Whether the data still matters: the claim is neither deleted nor an ephemeral volume. */
-const isNeeded = ({ metadata }: VolumeClaim): boolean => {
-  const owners = (metadata.ownerReferences ?? []) as OwnerReference[]
-  const isEphemeral = owners.some(({ kind }) => kind === 'Pod')
-  return metadata.deletionTimestamp === undefined && !isEphemeral
+/** A PersistentVolumeClaim that is bound, and does not end with its pod. */
+export interface BoundClaim {
+  isTerminating: boolean
+  accessModes: readonly string[]
+  /** The nodes that can use the volume. Undefined if all can. */
+  nodes: NodeSelector | undefined
+  /** The directory of a volume that every node resolves on its own disk. */
+  hostPath: string | undefined
+  isLocal: boolean
 }
+
+const isEphemeral = ({ metadata }: VolumeClaim): boolean =>
+  ((metadata.ownerReferences ?? []) as OwnerReference[]).some(({ kind }) => kind === 'Pod')
 
 const isZonal = ({ nodeSelectorTerms }: NodeSelector): boolean =>
   nodeSelectorTerms.every(({ matchExpressions = [], matchFields = [] }) =>
     [...matchExpressions, ...matchFields].every(({ key }) => /(zone|region|location)$/.test(key)),
   )
 
-/** All claims with data that only some nodes can use, whether or not a pod uses them now. */
-export const listPinnedVolumes = async (client: NodeClient): Promise<PinnedVolume[]> => {
-  const { items } = await client.list<Volume>('/api/v1/persistentvolumes')
-  const specsByVolume = new Map(
-    items
-      .filter(({ spec }) => spec?.nodeAffinity?.required)
-      .map(({ metadata, spec }) => [metadata.name, spec]),
-  )
-  if (specsByVolume.size === 0) return []
+/** The claims by namespace/name, whether or not a pod uses them now. */
+export const readBoundClaims = async (client: NodeClient): Promise<Map<string, BoundClaim>> => {
+  const claims = new Map<string, BoundClaim>()
+  const volumes = await client.list<Volume>('/api/v1/persistentvolumes')
+  if (volumes.items.length === 0) return claims
 
-  const claims = await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')
-  const volumes: PinnedVolume[] = []
-  for (const { metadata, spec } of claims.items.filter(isNeeded)) {
+  const specsByVolume = new Map(volumes.items.map(({ metadata, spec }) => [metadata.name, spec]))
+  const { items } = await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')
+
+  for (const { metadata, spec } of items.filter((claim) => !isEphemeral(claim))) {
     const volume = specsByVolume.get(spec?.volumeName ?? '')
-    const nodes = volume?.nodeAffinity?.required
-    if (!nodes) continue
+    if (!volume) continue
 
-    const isLocal = Boolean(volume.local ?? volume.hostPath) || !isZonal(nodes)
-    volumes.push({ claim: `${metadata.namespace}/${metadata.name}`, nodes, isLocal })
+    const nodes = volume.nodeAffinity?.required
+    claims.set(`${metadata.namespace}/${metadata.name}`, {
+      isTerminating: metadata.deletionTimestamp !== undefined,
+      accessModes: spec?.accessModes ?? [],
+      nodes,
+      hostPath: volume.hostPath?.path,
+      isLocal: Boolean(volume.local ?? volume.hostPath) || (nodes !== undefined && !isZonal(nodes)),
+    })
   }
 
-  return volumes
+  return claims
 }
+
+/** The claims that only some nodes can use, except those that their owner has deleted. */
+export const listPinnedVolumes = (claims: ReadonlyMap<string, BoundClaim>): PinnedVolume[] =>
+  [...claims].flatMap(([claim, { nodes, isLocal, isTerminating }]) =>
+    nodes && !isTerminating ? [{ claim, nodes, isLocal }] : [],
+  )
+
+const isMountedWritable = (pod: Pod, volumeName: string | undefined): boolean =>
+  listContainers(pod).some(
+    ({ volumeMounts = [], volumeDevices = [] }) =>
+      volumeMounts.some(({ name, readOnly }) => name === volumeName && !readOnly) ||
+      volumeDevices.some(({ name }) => name === volumeName),
+  )
+
+type PodVolume = NonNullable<NonNullable<Pod['spec']>['volumes']>[number]
+
+export const listWritableVolumes = (pod: Pod): PodVolume[] =>
+  (pod.spec?.volumes ?? []).filter(
+    (volume) => !volume.persistentVolumeClaim?.readOnly && isMountedWritable(pod, volume.name),
+  )

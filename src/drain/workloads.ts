@@ -9,13 +9,19 @@ import {
 } from '../impact/scheduler/affinity-terms.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { type Budget, listDisruptionBudgets } from './budgets.js'
-import { listPinnedVolumes, type PinnedVolume } from './volumes.js'
+import {
+  type BoundClaim,
+  listPinnedVolumes,
+  type PinnedVolume,
+  readBoundClaims,
+} from './volumes.js'
 
 /** The objects that decide where pods can be scheduled. Finished pods are left out. */
 export interface Workloads {
   nodes: readonly Node[]
   pods: readonly Pod[]
   volumes: readonly PinnedVolume[]
+  claims: ReadonlyMap<string, BoundClaim>
   budgets: readonly Budget[]
   /** Read only if an affinity term selects namespaces by their labels. */
   namespaces?: readonly KubernetesObject[] | undefined
@@ -26,12 +32,12 @@ const selectsNamespacesByLabel = (pod: Pod): boolean =>
 
 export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
   queryApiServer(access, async (client) => {
-    const [nodes, pods, volumes, budgets] = await Promise.all([
+    const [nodes, pods, claims, budgets] = await Promise.all([
       client.list<Node>('/api/v1/nodes'),
       client.list<Pod>('/api/v1/pods', {
         fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
       }),
-      listPinnedVolumes(client),
+      readBoundClaims(client),
       listDisruptionBudgets(client),
     ])
 
@@ -42,35 +48,42 @@ export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
     return {
       nodes: nodes.items,
       pods: pods.items.filter((pod) => !isFinished(pod)),
-      volumes,
+      volumes: listPinnedVolumes(claims),
+      claims,
       budgets,
       namespaces: namespaces?.items,
     }
   })
 
-const cache = new WeakMap<ApiAccess, { workloads: Promise<Workloads>; untilMs: number }>()
+type Reader<T> = (access: ApiAccess) => Promise<T>
 
 /**
- * Like `readWorkloads`, for a plan that assesses every node at once. Callers share a request in
- * flight, and its result is cached for as long as the request took. This keeps a large cluster from
- * sending all its pods once for each node.
+ * For a plan that assesses every node at once. Callers share a request in flight, and its result is
+ * cached for as long as the request took. This keeps a large cluster from sending all its pods once
+ * for each node.
  */
-export const readCachedWorkloads = async (access: ApiAccess): Promise<Workloads> => {
-  const clock = access.clock ?? realClock
-  const startedMs = clock.nowMs()
-  const cachedEntry = cache.get(access)
-  if (cachedEntry && startedMs < cachedEntry.untilMs) return cachedEntry.workloads
+export const shareReads = <T>(read: Reader<T>): Reader<T> => {
+  const cache = new WeakMap<ApiAccess, { result: Promise<T>; untilMs: number }>()
 
-  const entry = { workloads: readWorkloads(access), untilMs: Number.POSITIVE_INFINITY }
-  cache.set(access, entry)
-  try {
-    const workloads = await entry.workloads
-    const finishedMs = clock.nowMs()
-    const durationMs = finishedMs - startedMs
-    entry.untilMs = finishedMs + durationMs
-    return workloads
-  } catch (error) {
-    cache.delete(access)
-    throw error
+  return async (access) => {
+    const clock = access.clock ?? realClock
+    const startedMs = clock.nowMs()
+    const cachedEntry = cache.get(access)
+    if (cachedEntry && startedMs < cachedEntry.untilMs) return cachedEntry.result
+
+    const entry = { result: read(access), untilMs: Number.POSITIVE_INFINITY }
+    cache.set(access, entry)
+    try {
+      const result = await entry.result
+      const finishedMs = clock.nowMs()
+      const durationMs = finishedMs - startedMs
+      entry.untilMs = finishedMs + durationMs
+      return result
+    } catch (error) {
+      cache.delete(access)
+      throw error
+    }
   }
 }
+
+export const readCachedWorkloads = shareReads(readWorkloads)

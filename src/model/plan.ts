@@ -54,11 +54,27 @@ export interface Loss {
   problem: Problem
 }
 
+/** How a drain affects an application that has ready pods on the node. */
+export interface Disruption {
+  /** `Kind namespace/name`. */
+  application: string
+  /**
+   * `runs-twice`: its replacement starts first. If the cluster rejects or reverts that restart, the
+   * pod is evicted instead. `down`: it has no ready pod for a time.
+   */
+  effect: 'runs-twice' | 'down' | 'fewer-replicas'
+  /** The fewest ready pods that it has during the step. */
+  minReady: number
+  /** Continues the name of the application. Empty if its replicas only move in turn. */
+  reason: string
+}
+
 /** The predicted effects of a step. The guards evaluate them before the change starts. */
 export interface Effects {
   differences?: Difference[]
   edits?: Edit[]
   losses?: Loss[]
+  disruptions?: Disruption[]
 }
 
 /**

@@ -6,6 +6,7 @@ import { getControllerRef, isFinished, type Pod } from '../client/kubernetes-pod
 import type { LabelSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from '../drain/access.js'
 import { findMissingReference, type PodTemplate } from '../drain/pod-references.js'
+import { hasCurrentTemplate } from '../drain/revisions.js'
 import {
   diagnoseFailedCreate,
   diagnoseFailedReplicas,
@@ -24,7 +25,6 @@ interface Workload extends KubernetesObject {
   }
   status?: {
     observedGeneration?: number
-    updateRevision?: string
     conditions?: { type: string }[]
   }
 }
@@ -124,17 +124,6 @@ const findCurrentReplicaSet = async (
   return items.find(
     (item) => isControlledBy(item, deployment) && getRevision(item) === getRevision(deployment),
   )
-}
-
-/** Whether a pod of a DaemonSet or StatefulSet is of its current template. True for other kinds. */
-export const hasCurrentTemplate = (workload: KubernetesObject, pod: Pod): boolean => {
-  const { kind, metadata, status } = workload as Workload
-  const { labels = {} } = pod.metadata
-  if (kind === 'StatefulSet') return labels['controller-revision-hash'] === status?.updateRevision
-  if (kind !== 'DaemonSet') return true
-
-  const generation = metadata.annotations?.['deprecated.daemonset.template.generation']
-  return labels['pod-template-generation'] === generation
 }
 
 /** Leaves out the pods of previous templates, because the rollout may be what repairs them. */

@@ -226,6 +226,7 @@ export const toPlannedStep = (
   ...(status.differences?.length ? { differences: status.differences } : {}),
   ...(status.edits?.length ? { edits: status.edits } : {}),
   ...(status.losses?.length ? { losses: status.losses } : {}),
+  ...(status.disruptions?.length ? { disruptions: status.disruptions } : {}),
 })
 
 const planStep = (step: Step): Promise<PlannedStep> =>

@@ -5,16 +5,16 @@ import { sha256 } from '../base/sha256.js'
 import type { Node } from '../client/kubernetes-node.js'
 import { parseVersion } from '../config/versions.js'
 import { queryApiServer } from '../drain/access.js'
-import { cordonReasons } from '../drain/assess.js'
 import { nodePath, uncordon } from '../drain/cordon.js'
 import type { DrainOptions, DrainResult } from '../drain/drain.js'
 import { isFenced } from '../drain/fence.js'
+import { cordonReasons } from '../drain/intent.js'
 import { endTurn } from '../drain/turn.js'
-import { requireOtherZonesInUse } from '../drain/zones.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import type { StepContext } from './context.js'
 import { unfence } from './fence.js'
-import { listEarlierNodes, movePods, withDrainLosses } from './move-pods.js'
+import { movePods } from './move-pods.js'
+import { listEarlierNodes, withDrainLosses } from './preview-drain.js'
 import { adoptedStamp, stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
@@ -107,8 +107,8 @@ export const uncordonAfterUpgrade: StepWork = {
 }
 
 /**
- * Creates the step behind `quorate machine drain`. `onDrained` receives the result. Throws
- * other-zone-drained and the errors of `drainNode`.
+ * Creates the step behind `quorate machine drain`. `onDrained` receives the result. Throws the
+ * errors of `movePods`.
  */
 export const drainOnRequest = (
   request: Pick<DrainOptions, 'standalone' | 'withinMs'>,
@@ -122,14 +122,12 @@ export const drainOnRequest = (
   }
 
   return {
-    observe: async (ctx, machine) => {
-      await requireOtherZonesInUse(ctx, machine)
-      return withDrainLosses(ctx, machine, options, {
+    observe: (ctx, machine) =>
+      withDrainLosses(ctx, machine, options, {
         state: 'todo',
         reason: 'requested',
         interrupts: ['pods'],
-      })
-    },
+      }),
     run: async (ctx, machine) => {
       const result = await movePods(ctx, machine, `drain/machine/${machine}`, options)
       return onDrained(result)

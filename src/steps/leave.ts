@@ -5,16 +5,12 @@ import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { isCordoned, type Node } from '../client/kubernetes-node.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
-import {
-  assessWorkloads,
-  cordonReasons,
-  type DrainAssessment,
-  type DrainIntent,
-} from '../drain/assess.js'
+import { assessWorkloads, type DrainAssessment, requireDrainable } from '../drain/assess.js'
 import { cordon, nodePath } from '../drain/cordon.js'
-import { isDrained, requireDrainable, rollBackCordon } from '../drain/drain.js'
+import { isDrained, rollBackCordon } from '../drain/drain.js'
+import { readDrainState } from '../drain/drain-state.js'
+import { cordonReasons, type DrainIntent } from '../drain/intent.js'
 import { listPodsOnNode } from '../drain/pods.js'
-import { readWorkloads } from '../drain/workloads.js'
 import { retryEtcdOperation } from '../etcd/access.js'
 import { findMachineMember, readMemberList } from '../etcd/members.js'
 import { removeMember } from '../etcd/membership.js'
@@ -27,8 +23,9 @@ import { applicationsPendingReason } from './applications/guard.js'
 import { getApplicationRecord } from './applications/record.js'
 import type { StepContext } from './context.js'
 import { findBalancerRemovalBlocker, leaveVipManagers } from './leaving-balancer.js'
-import { movePods, previewDrain, stopDaemonPods, warnAbout, withNotes } from './move-pods.js'
+import { movePods, stopDaemonPods, warnAbout } from './move-pods.js'
 import { buildSuccessorNode } from './node-settings.js'
+import { previewDrain, withDisruptions } from './preview-drain.js'
 import { findSignOfLife } from './sign-of-life.js'
 import type { StepStatus, StepWork } from './step.js'
 import { renderStopServingScript, stopServingTimeoutMs } from './stop-serving.js'
@@ -270,9 +267,8 @@ const buildObstaclesWork = (leaving: LeavingMachines, queries: CachedQueries): S
     return { state: 'todo', reason: 'applications depend on it', losses }
   },
   run: async (ctx, name) => {
-    const workloads = await readWorkloads(ctx)
     const assessment = assessWorkloads(
-      workloads,
+      await readDrainState(ctx),
       toMachineName(name),
       await queries.getDrainIntent(ctx),
     )
@@ -304,8 +300,8 @@ const buildDrainWork = (leaving: LeavingMachines, queries: CachedQueries): StepW
     }
 
     const intent = await queries.getDrainIntent(ctx)
-    const { notes } = await previewDrain(ctx, toMachineName(name), intent)
-    return withNotes({ ...removedFromFile, interrupts: ['pods'] }, notes)
+    const preview = await previewDrain(ctx, toMachineName(name), intent)
+    return withDisruptions({ ...removedFromFile, interrupts: ['pods'] }, preview)
   },
   run: async (ctx, name) => {
     const intent = await queries.getDrainIntent(ctx)

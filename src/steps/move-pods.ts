@@ -1,24 +1,37 @@
-// Runs a drain (src/drain) as part of a step, and reports its progress and warnings as events.
+// The procedure of a drain, for `machine drain`, reboots, upgrades and removals. src/drain decides
+// what happens to each pod.
 
-import { groupBy } from '../base/group-by.js'
-import { getApplicationName, podName } from '../client/kubernetes-pod.js'
-import {
-  assessDrain,
-  type DrainAssessment,
-  type DrainIntent,
-  listDeletedEmptyDirs,
-  returnsToService,
-} from '../drain/assess.js'
-import { describeBlockedEviction } from '../drain/blocked-evictions.js'
+import { realClock } from '../base/clock.js'
+import { getApplicationName, type Pod } from '../client/kubernetes-pod.js'
+import { type DrainAssessment, requireDrainable } from '../drain/assess.js'
+import { type BlockedEviction, describeBlockedEviction } from '../drain/blocked-evictions.js'
+import { cordon } from '../drain/cordon.js'
 import { terminateDaemonPods } from '../drain/daemon-pods.js'
-import { type DrainOptions, type DrainResult, drainNode, requireDrainable } from '../drain/drain.js'
+import { listDisruptions } from '../drain/disruptions.js'
+import {
+  type DrainOptions,
+  type DrainResult,
+  requirePodsMoved,
+  rollBackCordon,
+} from '../drain/drain.js'
+import { NodeEvictor } from '../drain/empty-node.js'
+import { cordonReasons, returnsToService } from '../drain/intent.js'
+import { buildRecreationLoss } from '../drain/pod-losses.js'
 import { reportPods } from '../drain/report-pods.js'
-import { controlPlanes, nodes } from '../model/cluster.js'
+import { endTurn, waitForTurn } from '../drain/turn.js'
+import type { Loss } from '../model/plan.js'
+import { problemError } from '../model/problem.js'
+import { addEvidence, type Drain, requireSafeDrain } from './applications/assess-drain.js'
 import { recordApplications, requireApplications } from './applications/guard.js'
-import { findImageLosses, reviewImages } from './applications/images.js'
-import { listRecordedNames } from './applications/record.js'
+import { cleanUpRestart, replaceFirst } from './applications/replace-first.js'
+import { waitForJobs } from './applications/wait-for-jobs.js'
 import type { StepContext } from './context.js'
-import type { StepStatus } from './step.js'
+import { listDiscardNotes } from './preview-drain.js'
+
+export { previewDrain } from './preview-drain.js'
+
+/** A new pod can land on the node before the scheduler has seen the cordon, but not for ever. */
+const maxRestarts = 3
 
 /** Emits a warning that lists `names`, unless there are none. */
 export const warnAbout = (
@@ -32,154 +45,188 @@ export const warnAbout = (
   emit({ type: 'note', level: 'warning', text: `${message}: ${names.join(', ')}`, machine })
 }
 
-/** The nodes that a rollout usually reaches before `node`: control planes, then zone by zone. */
-export const listEarlierNodes = ({ cluster }: StepContext, node: string): string[] => {
-  const workers = nodes(cluster).filter(({ roles }) => !roles.includes('control-plane'))
-  const zones = groupBy(workers, ({ zone }) => zone).values()
-  const names = [controlPlanes(cluster), ...zones].flat().map(({ name }) => name)
+const note = ({ ctx, node }: Drain, level: 'info' | 'warning', text: string): void =>
+  ctx.emit({ type: 'note', level, text, machine: node })
 
-  return names.slice(0, names.indexOf(node))
+/** Creates a function that says what is about to happen to applications, each thing once. */
+const createAnnouncer = (drain: Drain): ((assessment: DrainAssessment) => void) => {
+  const announced = new Set<string>()
+
+  const announce = (level: 'info' | 'warning', text: string): void => {
+    if (!announced.has(text)) note(drain, level, text)
+    announced.add(text)
+  }
+
+  return (assessment) => {
+    for (const text of listDiscardNotes(assessment, drain.options)) announce('warning', text)
+
+    for (const { application, effect, reason } of listDisruptions(assessment, drain.options)) {
+      if (reason) announce(effect === 'down' ? 'warning' : 'info', `${application} ${reason}`)
+    }
+  }
 }
-
-const emptyDirNote = 'deletes the emptyDir data of these pods'
-
-export interface DrainPreview extends Pick<DrainAssessment, 'losses' | 'obstacles'> {
-  /** What the user should know, although it refuses nothing. */
-  notes: string[]
-}
-
-/** Predicts a drain for a plan. Changes nothing. */
-export const previewDrain = async (
-  ctx: StepContext,
-  node: string,
-  intent: DrainIntent,
-): Promise<DrainPreview> => {
-  const assessment = await assessDrain(
-    ctx,
-    node,
-    { ...intent, acceptLoss: ctx.acceptLoss },
-    listRecordedNames,
-  )
-  const { losses, obstacles, delayed, lastReplicas } = assessment
-  const unreportedReplicas = lastReplicas.filter(
-    ({ pod }) => !losses.some(({ application }) => application === getApplicationName(pod)),
-  )
-  const images = await reviewImages(ctx, unreportedReplicas)
-  const untested = images.tests.map(({ pod }) => getApplicationName(pod))
-
-  const toNote = (topic: string, names: readonly string[]): string[] =>
-    names.length > 0 ? [`${topic} ${[...new Set(names)].join(', ')}`] : []
-
-  const notes = [
-    ...toNote(`${emptyDirNote}:`, listDeletedEmptyDirs(assessment, intent.kind)),
-    ...toNote('waits for', delayed.map(describeBlockedEviction)),
-    ...toNote('only the run can test whether other nodes can pull the images of', untested),
-  ]
-
-  return { losses: [...losses, ...images.losses], obstacles, notes }
-}
-
-export const withNotes = (status: StepStatus, notes: readonly string[]): StepStatus =>
-  status.state === 'todo' ? { ...status, reason: [status.reason, ...notes].join('; ') } : status
 
 /**
- * Adds the losses that draining a node would cause to a step's status. The step is blocked if the
- * node can never be drained.
+ * Starts the replacements of single replicas first. Returns the pods that this has replaced, and
+ * records why the other restarts were in vain.
  */
-export const withDrainLosses = async (
-  ctx: StepContext,
-  node: string,
-  intent: DrainIntent,
-  status: StepStatus,
-): Promise<StepStatus> => {
-  const { losses, obstacles, notes } = await previewDrain(ctx, node, intent)
-  const [problem] = obstacles
+const restartSingleReplicas = async (
+  drain: Drain,
+  { singleReplicas, state }: DrainAssessment,
+): Promise<Pod[]> => {
+  const { ctx, node, options, deadlineMs, restartCounts } = drain
+  const outcomes = await replaceFirst(ctx, [...singleReplicas.restarts.values()], state, deadlineMs)
+  const losses: Loss[] = []
 
-  return {
-    ...(problem ? { state: 'blocked', problem } : withNotes(status, notes)),
-    ...(losses.length > 0 ? { losses } : {}),
+  for (const [pod, outcome] of outcomes) {
+    const application = getApplicationName(pod)
+    const count = (restartCounts.get(application) ?? 0) + 1
+    restartCounts.set(application, count)
+
+    if (outcome.state === 'timed-out') {
+      const data = { node, seconds: (options.withinMs ?? 0) / 1000, reason: outcome.reason }
+      throw problemError('drain-timed-out', data, { machine: node })
+    }
+
+    if (outcome.state === 'failed') {
+      losses.push(buildRecreationLoss(pod, `${outcome.reason}. Its restart was undone`))
+      addEvidence(drain, application, { blocker: outcome.reason })
+      if (options.acceptLoss) note(drain, 'warning', `${application}: ${outcome.reason}`)
+    } else if (outcome.state === 'refused') {
+      addEvidence(drain, application, { restartObstacle: outcome.reason })
+    } else if (count >= maxRestarts) {
+      addEvidence(drain, application, { restartObstacle: 'restarts did not move it' })
+    }
   }
-}
 
-/** If the user accepts losses, a pod whose image only this node has waits there for its return. */
-const requireImages = async (
-  ctx: StepContext,
-  { lastReplicas, pods, kept }: DrainAssessment,
-  deadlineMs: number,
-): Promise<void> => {
-  const losses = await findImageLosses(ctx, lastReplicas, deadlineMs)
-  requireDrainable({ losses, obstacles: [] }, ctx.acceptLoss)
-
-  const applications = losses.map(({ application }) => application)
-  for (const pod of pods) {
-    if (applications.includes(getApplicationName(pod))) kept.add(podName(pod))
-  }
+  requireDrainable({ losses, obstacles: [] }, options.acceptLoss)
+  return [...outcomes.keys()].filter((pod) => outcomes.get(pod)?.state === 'moved')
 }
 
 /**
- * Drains a node, reports the progress under the step ID `step`, and warns about pods that stay.
- * If the node does not return, this also waits for its applications. Otherwise the caller does so
- * after the uncordon, because they may need the node. Throws the errors of `drainNode` and
- * `requireApplications`.
+ * Moves the pods off a cordoned node: first what can fail without harm, then the evictions. After
+ * each wait, the cluster may be another one, so the drain is assessed again.
+ */
+const emptyNode = async (
+  drain: Drain,
+  step: string,
+  first: DrainAssessment,
+): Promise<DrainResult> => {
+  const { ctx, node, options, deadlineMs } = drain
+  const startedMs = (ctx.clock ?? realClock).nowMs()
+  const announce = createAnnouncer(drain)
+
+  const onProgress = reportPods(ctx.emit, step, node)
+  const onAcceptedLoss = (eviction: BlockedEviction): void =>
+    note(
+      drain,
+      'warning',
+      `losses are accepted, so not waiting for ${describeBlockedEviction(eviction)}`,
+    )
+  const evictor = new NodeEvictor(ctx, node, { ...options, onProgress, onAcceptedLoss }, first.pods)
+
+  const restartedPods: Pod[] = []
+
+  for (;;) {
+    const assessment = await requireSafeDrain(drain)
+
+    if (assessment.jobPods.length > 0 && !options.acceptLoss) {
+      await waitForJobs(ctx, node, assessment.jobPods, { startedMs, deadlineMs })
+      continue
+    }
+
+    announce(assessment)
+    if (assessment.singleReplicas.restarts.size > 0) {
+      restartedPods.push(...(await restartSingleReplicas(drain, assessment)))
+      continue
+    }
+
+    for (const pod of restartedPods) evictor.addMovedPod(pod)
+    const result = await evictor.run(assessment, deadlineMs)
+    if (result === 'outdated') continue
+
+    for (const pod of restartedPods) await cleanUpRestart(ctx, pod)
+    return result
+  }
+}
+
+const warnAboutRemainingPods = (ctx: StepContext, node: string, result: DrainResult): void => {
+  const { left, returned, held } = result
+  const returnCause = 'because they tolerate a cordon or name its node'
+
+  warnAbout(ctx, node, left, 'these pods cannot move, and stay on the machine')
+  warnAbout(ctx, node, returned, `these pods returned to the machine, ${returnCause}`)
+  warnAbout(ctx, node, held, 'these pods have not moved, because the kubelet does not report')
+}
+
+/**
+ * Cordons a node and moves its pods, with progress under the step ID `step`. Another call resumes
+ * an interrupted drain. If the node does not return, this also waits for its applications.
+ * Otherwise the caller does so after the uncordon and `endTurn`, because they may need the node.
+ *
+ * Throws what is known to speak against the drain before any change. After a later failure, it
+ * rolls back its cordon. A plain drain that leaves pods behind throws pods-held-by-silent-node or
+ * pods-return-to-node, and the node stays cordoned.
  */
 export const movePods = async (
-  ctx: StepContext,
+  ctx: Drain['ctx'],
   node: string,
   step: string,
-  options: DrainOptions,
+  drainOptions: DrainOptions,
 ): Promise<DrainResult> => {
-  const { kind } = options
-  const staysAway = !returnsToService(kind)
+  const options = { acceptLoss: ctx.acceptLoss, ...drainOptions }
+  const { kind, withinMs = Number.POSITIVE_INFINITY } = options
+  const clock = ctx.clock ?? realClock
+  const deadlineMs = clock.nowMs() + withinMs
+  const drain: Drain = {
+    ctx,
+    node,
+    options,
+    deadlineMs,
+    evidence: new Map(),
+    pulled: new Set(),
+    restartCounts: new Map(),
+  }
 
-  const prepare = async (assessment: DrainAssessment, deadlineMs: number): Promise<void> => {
-    const evictsAnyway = ctx.acceptLoss && staysAway
-    if (!evictsAnyway) await requireImages(ctx, assessment, deadlineMs)
+  let isOwnCordon = false
+  let result: DrainResult
+
+  try {
+    await waitForTurn(ctx, node, options, deadlineMs, (subject) =>
+      note(drain, 'info', `waits for ${subject}, so that no application stops`),
+    )
+    const assessment = await requireSafeDrain(drain)
 
     // The baseline of an upgrade is part of its smoke test.
     if (kind !== 'upgrade') await recordApplications(ctx, node)
-    warnAbout(ctx, node, listDeletedEmptyDirs(assessment, kind), emptyDirNote)
+
+    isOwnCordon = await cordon(ctx, node, cordonReasons[kind])
+    result = await emptyNode(drain, step, assessment)
+
+    if (!returnsToService(kind) && result.held.length === 0) {
+      await requireApplications(ctx, node, {
+        staysAway: true,
+        withinMs: deadlineMs - clock.nowMs(),
+      })
+    }
+  } catch (error) {
+    endTurn(ctx, node)
+    if (isOwnCordon) await rollBackCordon(ctx, node, cordonReasons[kind], error)
+    throw error
   }
 
-  const verify = async (withinMs: number): Promise<void> => {
-    if (staysAway) await requireApplications(ctx, node, { staysAway, withinMs })
-  }
-
-  const result = await drainNode(ctx, node, {
-    prepare,
-    verify,
-    acceptLoss: ctx.acceptLoss,
-    onProgress: reportPods(ctx.emit, step, node),
-    onWait: (condition) =>
-      ctx.emit({
-        type: 'note',
-        level: 'info',
-        text: `waits for ${condition}, so that no application stops`,
-        machine: node,
-      }),
-    ...options,
-  })
-
-  warnAbout(ctx, node, result.left, 'these pods cannot move, and stay on the machine')
-  warnAbout(
-    ctx,
-    node,
-    result.returned,
-    'these pods returned to the machine, because they tolerate a cordon or name its node',
-  )
-
-  warnAbout(
-    ctx,
-    node,
-    result.held,
-    'these pods have not moved, because the kubelet does not report',
-  )
-
+  if (kind === 'drain') requirePodsMoved(node, result)
+  warnAboutRemainingPods(ctx, node, result)
   return result
 }
 
-/** Terminates the DaemonSet pods. This is the last action before a drained node stops. */
-export const stopDaemonPods = async (ctx: StepContext, node: string): Promise<void> => {
-  const remainingPods = await terminateDaemonPods(ctx, node)
+/** Terminates the DaemonSet pods, except the `kept` ones. The last action before a node stops. */
+export const stopDaemonPods = async (
+  ctx: StepContext,
+  node: string,
+  kept: readonly string[] = [],
+): Promise<void> => {
+  const remainingPods = await terminateDaemonPods(ctx, node, kept)
   const message = 'these DaemonSet pods did not terminate in time, and stop with the machine'
   warnAbout(ctx, node, remainingPods, message)
 }

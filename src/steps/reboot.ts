@@ -7,12 +7,11 @@ import { unlessAborted } from '../base/unless-aborted.js'
 import { type RetryOptions, until } from '../base/until.js'
 import type { Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
-import { isPodTerminating, podName } from '../client/kubernetes-pod.js'
+import type { Pod } from '../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from '../drain/access.js'
-import { cordonReasons } from '../drain/assess.js'
 import { getCordonReason, nodePath, readNode, uncordon } from '../drain/cordon.js'
 import { admitDaemonPods, hasAwayTaint } from '../drain/daemon-pods.js'
-import { listPodsOnNode } from '../drain/pods.js'
+import { cordonReasons } from '../drain/intent.js'
 import { endTurn } from '../drain/turn.js'
 import { prepareToStopAfterApiServer, requireQuorumWithoutMember } from '../etcd/stop.js'
 import { readBootId } from '../machine/boot-id.js'
@@ -24,13 +23,9 @@ import { applicationsPendingReason, requireApplications } from './applications/g
 import { getApplicationRecord } from './applications/record.js'
 import type { StepContext } from './context.js'
 import { type ComponentNeed, unlessComponentsFail } from './diagnosis/watch.js'
-import {
-  listEarlierNodes,
-  movePods,
-  stopDaemonPods,
-  warnAbout,
-  withDrainLosses,
-} from './move-pods.js'
+import { movePods, stopDaemonPods } from './move-pods.js'
+import { listEarlierNodes, withDrainLosses } from './preview-drain.js'
+import { holdPods, releasePods, waitForHeldPods } from './staying-pods.js'
 import type { StepStatus, StepWork } from './step.js'
 import { renderStopServingScript, stopServingTimeoutMs } from './stop-serving.js'
 import { listProvidedServices } from './units.js'
@@ -77,16 +72,14 @@ const waitUntil = (
   )
 
 /** Hands over everything that other machines can take over. Returns the pods that stay. */
-const handOver = async (ctx: StepContext, machine: string): Promise<string[]> => {
+const handOver = async (ctx: StepContext, machine: string): Promise<Pod[]> => {
   await requireQuorumWithoutMember(ctx, machine)
 
-  let remainingPods: string[] = []
+  let remainingPods: Pod[] = []
   if (isNode(ctx, machine)) {
-    const drainResult = await movePods(ctx, machine, `reboot/machine/${machine}`, {
-      kind: 'reboot',
-    })
-    remainingPods = drainResult.left
-    await stopDaemonPods(ctx, machine)
+    const { left } = await movePods(ctx, machine, `reboot/machine/${machine}`, { kind: 'reboot' })
+    remainingPods = await holdPods(ctx, machine, left, bootTimeoutMs + nodeReadyTimeoutMs)
+    await stopDaemonPods(ctx, machine, left)
   }
 
   await prepareToStopAfterApiServer(ctx, machine)
@@ -95,28 +88,9 @@ const handOver = async (ctx: StepContext, machine: string): Promise<string[]> =>
   return remainingPods
 }
 
-/** Kubernetes deletes the pods of a node that is away for longer than they tolerate. */
-const reportDeletedPods = async (
-  ctx: StepContext,
-  machine: string,
-  remainingPods: readonly string[],
-): Promise<void> => {
-  if (remainingPods.length === 0) return
-
-  const pods = await queryApiServer(ctx, (client) => listPodsOnNode(client, machine))
-  const survivingPods = pods.filter((pod) => !isPodTerminating(pod)).map(podName)
-  const deletedPods = remainingPods.filter((name) => !survivingPods.includes(name))
-
-  warnAbout(
-    ctx,
-    machine,
-    deletedPods,
-    'Kubernetes deleted these pods during the reboot; only those with a controller start again',
-  )
-}
-
 const acceptPodsAgain = async (ctx: StepContext, machine: string): Promise<void> => {
   await admitDaemonPods(ctx, machine)
+  await releasePods(ctx, machine)
   await uncordon(ctx, machine, rebootReason)
 }
 
@@ -258,7 +232,7 @@ const observeReboot = async (
   return withDrainLosses(ctx, machine, { kind: 'reboot', changesFirst }, status)
 }
 
-const prepareReboot = async (ctx: StepContext, machine: string): Promise<string[]> => {
+const prepareReboot = async (ctx: StepContext, machine: string): Promise<Pod[]> => {
   try {
     return await handOver(ctx, machine)
   } catch (error) {
@@ -347,7 +321,7 @@ const runReboot = async (
 
   const needsServices =
     isNode(ctx, machine) && (await raceWithAbort(anyNodeHasServiceRules(ctx), ctx.signal))
-  let remainingPods: string[] = []
+  let remainingPods: Pod[] = []
   let isConfirmed = true
 
   if ((await readBootState(ctx, machine, request)) === 'not-rebooted') {
@@ -374,8 +348,8 @@ const runReboot = async (
   if (needsServices) await waitForServices(ctx, machine)
 
   await acceptPodsAgain(ctx, machine)
+  await waitForHeldPods(ctx, machine, remainingPods)
   endTurn(ctx, machine)
-  await reportDeletedPods(ctx, machine, remainingPods)
   await requireApplications(ctx, machine, { mayStayCordoned: true })
 }
 

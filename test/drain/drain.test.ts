@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { isCordoned } from '../../src/client/kubernetes-node.js'
 import { cordon, getCordonReason, readNode, uncordon } from '../../src/drain/cordon.js'
-import { type DrainOptions, drainNode } from '../../src/drain/drain.js'
+import type { DrainOptions } from '../../src/drain/drain.js'
 import { endTurn } from '../../src/drain/turn.js'
-import { requireOtherZonesInUse } from '../../src/drain/zones.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
+import { movePods } from '../../src/steps/move-pods.js'
 import { ModelCluster } from './support/model.js'
 
 const options: DrainOptions = { kind: 'drain' }
@@ -19,6 +19,15 @@ beforeEach(() => {
   cluster = new ModelCluster()
   for (const name of ['w-1', 'w-2', 'w-3']) cluster.addNode(name)
 })
+
+const createContext = (emit = () => {}) => ({
+  ...cluster.access,
+  emit,
+  fleet: { machine: () => ({ sh: async () => ({ stdout: '' }) }) },
+})
+
+const drainNode = (ctx, node: string, drainOptions: DrainOptions) =>
+  movePods(ctx, node, 'step', drainOptions)
 
 const listPodsOn = (node: string): string[] =>
   [...cluster.pods.values()]
@@ -37,7 +46,7 @@ describe('draining a node', () => {
     const mirror = cluster.pods.get(listPodsOn('w-1')[2] ?? '')
     if (mirror) mirror.metadata.annotations = { 'kubernetes.io/config.mirror': 'x' }
 
-    expect(await drainNode(cluster.access, 'w-1', options)).toEqual({
+    expect(await drainNode(createContext(), 'w-1', options)).toEqual({
       evicted: ['default/web-1'],
       left: [],
       returned: [],
@@ -51,7 +60,7 @@ describe('draining a node', () => {
     cluster.run('db', { replicas: 3, kind: 'StatefulSet', startS: 20 }, ['w-1', 'w-1', 'w-2'])
     cluster.protect('db', 2)
 
-    await drainNode(cluster.access, 'w-1', options)
+    await drainNode(createContext(), 'w-1', options)
 
     expect(cluster.minReadyPods.get('db')).toBe(2)
     expect(listPodsOn('w-1')).toEqual([])
@@ -60,7 +69,7 @@ describe('draining a node', () => {
   it('evicts replicas without a budget one after another, so that one is always ready', async () => {
     cluster.run('web', { replicas: 2, kind: 'ReplicaSet', startS: 8 }, ['w-1', 'w-1'])
 
-    await drainNode(cluster.access, 'w-1', options)
+    await drainNode(createContext(), 'w-1', options)
 
     expect(cluster.minReadyPods.get('web')).toBe(1)
     expect(cluster.evictions.map((eviction) => eviction.atMs)).toEqual([
@@ -71,7 +80,7 @@ describe('draining a node', () => {
 
   it('keeps a replica ready if several nodes are drained at once', async () => {
     cluster.run('web', { replicas: 2, kind: 'ReplicaSet', startS: 8 }, ['w-1', 'w-2'])
-    const { access } = cluster
+    const access = createContext()
 
     await Promise.all(['w-1', 'w-2'].map((node) => drainNode(access, node, options)))
 
@@ -79,21 +88,19 @@ describe('draining a node', () => {
     expect([...listPodsOn('w-1'), ...listPodsOn('w-2')]).toEqual([])
   })
 
-  it('continues after a minute if a replica does not become ready, except with the last ready one', async () => {
-    cluster.run('limping', { replicas: 4, kind: 'ReplicaSet', startS: 1 }, ['w-1', 'w-2', 'w-3'])
+  it('does not wait for a replica that was missing before, but never evicts the last ready one', async () => {
+    cluster.run('limping', { replicas: 4, kind: 'ReplicaSet', startS: 9 }, ['w-1', 'w-1', 'w-3'])
 
-    await drainNode(cluster.access, 'w-1', options)
+    await drainNode(createContext(), 'w-1', options)
 
-    expect(cluster.evictions[0]?.atMs).toBeGreaterThan(60_000)
+    expect(cluster.evictions[0]?.atMs).toBe(0)
+    expect(cluster.minReadyPods.get('limping')).toBe(2)
 
-    cluster.run('last', { replicas: 2, kind: 'ReplicaSet' }, ['w-2'])
-    await expect(
-      drainNode(cluster.access, 'w-2', { ...options, withinMs: 200_000 }),
-    ).rejects.toMatchObject(
-      errorWithCode('drain-timed-out', {
-        reason: expect.stringContaining('only 1 of 2 pods of ReplicaSet last are ready'),
-      }),
+    cluster.run('last', { replicas: 2, kind: 'ReplicaSet' }, ['w-3'])
+    await expect(drainNode(createContext(), 'w-3', options)).rejects.toMatchObject(
+      errorWithCode('drain-timed-out', { reason: 'another replica of ReplicaSet default/last' }),
     )
+    expect(cluster.minReadyPods.get('last')).toBe(1)
   })
 
   it.each([
@@ -112,32 +119,14 @@ describe('draining a node', () => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.reject = () => (cluster.nowMs < 90_000 ? { status, body } : undefined)
 
-    expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/web-1'])
+    expect((await drainNode(createContext(), 'w-1', options)).evicted).toEqual(['default/web-1'])
 
     cluster.run('api', { replicas: 1, kind: 'ReplicaSet' }, ['w-2'])
     cluster.reject = () => ({ status, body })
 
     const reason = expect.stringMatching(/webhook|terminated|Too many requests/)
-    await expect(drainNode(cluster.access, 'w-2', options)).rejects.toMatchObject(
+    await expect(drainNode(createContext(), 'w-2', options)).rejects.toMatchObject(
       errorWithCode('drain-timed-out', { reason }),
-    )
-  })
-
-  it('is refused while nodes of another zone are drained', async () => {
-    const zones = { 'w-1': 'a', 'w-2': 'a', 'w-3': 'b' }
-    for (const [name, zone] of Object.entries(zones)) {
-      Object.assign(cluster.nodes.get(name)?.metadata ?? {}, {
-        labels: { 'topology.kubernetes.io/zone': zone },
-      })
-    }
-
-    await requireOtherZonesInUse(cluster.access, 'w-1')
-    await drainNode(cluster.access, 'w-1', options)
-    await requireOtherZonesInUse(cluster.access, 'w-1')
-    await requireOtherZonesInUse(cluster.access, 'w-2')
-
-    await expect(requireOtherZonesInUse(cluster.access, 'w-3')).rejects.toMatchObject(
-      errorWithCode('other-zone-drained', { nodes: 'w-1', zone: 'a' }),
     )
   })
 
@@ -156,7 +145,7 @@ describe('draining a node', () => {
       ['w-1'],
     )
 
-    expect((await drainNode(cluster.access, 'w-1', options)).evicted).toHaveLength(4)
+    expect((await drainNode(createContext(), 'w-1', options)).evicted).toHaveLength(4)
     expect(cluster.nowMs).toBeGreaterThanOrEqual(1_800_000)
   })
 
@@ -172,22 +161,24 @@ describe('draining a node', () => {
         cluster.budgets.pop()
       )
 
-    expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/engine-1'])
+    expect((await drainNode(createContext(), 'w-1', options)).evicted).toEqual(['default/engine-1'])
   })
 
-  it('works despite a dead worker, also a cordoned one of another zone', async () => {
-    for (const [name, node] of cluster.nodes) {
-      node.metadata.labels['topology.kubernetes.io/zone'] = name
-    }
-    cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
-    await cordon(cluster.access, 'w-2', 'drain')
-    cluster.silence('w-2')
-    await requireOtherZonesInUse(cluster.access, 'w-1')
+  it.each([true, false])(
+    'works despite a cordoned worker of another zone, dead: %s',
+    async (isDead) => {
+      for (const [name, node] of cluster.nodes) {
+        node.metadata.labels['topology.kubernetes.io/zone'] = name
+      }
+      cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
+      await cordon(cluster.access, 'w-2', 'drain')
+      if (isDead) cluster.silence('w-2')
 
-    await drainNode(cluster.access, 'w-1', options)
+      await drainNode(createContext(), 'w-1', options)
 
-    expect(listPodsOn('w-3')).toEqual(['web-2'])
-  })
+      expect(listPodsOn('w-3')).toEqual(['web-2'])
+    },
+  )
 
   it('waits without a cordon for a node of the same batch that its pods need', async () => {
     for (const name of ['w-1', 'w-2']) cluster.nodes.get(name).metadata.labels.pool = 'a'
@@ -195,21 +186,21 @@ describe('draining a node', () => {
       'w-1',
     ])
 
-    const { access } = cluster
-    await drainNode(access, 'w-1', { kind: 'reboot' })
-
     const observations = []
+    const ctx = createContext(({ text = '' }) => {
+      if (!text.startsWith('waits for')) return
 
-    const onWait = (waitReason) => {
-      observations.push(waitReason, cluster.nodes.get('w-2').spec.unschedulable)
+      observations.push(text, cluster.nodes.get('w-2').spec.unschedulable)
       cluster.nodes.get('w-1').spec.unschedulable = false
-      endTurn(access, 'w-1')
-    }
+      endTurn(ctx, 'w-1')
+    })
 
+    await drainNode(ctx, 'w-1', { kind: 'reboot' })
     cluster.advance(5000)
-    await drainNode(access, 'w-2', { kind: 'reboot', onWait })
+    await drainNode(ctx, 'w-2', { kind: 'reboot' })
 
-    expect([observations, listPodsOn('w-1')]).toEqual([['w-1 to return', undefined], ['web-3']])
+    expect(observations).toEqual([expect.stringContaining('w-1 to return'), undefined])
+    expect(listPodsOn('w-1')).toEqual(['web-3'])
   })
 
   it('waits for the replica on the previous machine, even if losses are accepted', async () => {
@@ -222,7 +213,7 @@ describe('draining a node', () => {
     cluster.pods.get('db-1').readyAtMs = 40_000
 
     expect(
-      (await drainNode(cluster.access, 'w-2', { kind: 'reboot', acceptLoss: true })).evicted,
+      (await drainNode(createContext(), 'w-2', { kind: 'reboot', acceptLoss: true })).evicted,
     ).toEqual(['default/db-2'])
     expect(cluster.evictions[0].atMs).toBeGreaterThanOrEqual(40_000)
   })
@@ -232,7 +223,7 @@ describe('draining a node', () => {
     cluster.protect('db', 2)
 
     await expect(
-      drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
+      drainNode(createContext(), 'w-1', { ...options, withinMs: 5000 }),
     ).rejects.toMatchObject(errorWithCode('drain-timed-out'))
     expect([await isNodeCordoned('w-1'), cluster.evictions]).toEqual([false, []])
   })
@@ -245,7 +236,7 @@ describe('draining a node', () => {
     if (node) node.spec.unschedulable = true
 
     await expect(
-      drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
+      drainNode(createContext(), 'w-1', { ...options, withinMs: 5000 }),
     ).rejects.toMatchObject(errorWithCode('drain-timed-out'))
     expect(await isNodeCordoned('w-1')).toBe(true)
   })
@@ -261,19 +252,21 @@ describe('draining a node', () => {
     })
 
     await expect(
-      drainNode(cluster.access, 'w-1', { ...options, withinMs: 9000 }),
+      drainNode(createContext(), 'w-1', { ...options, withinMs: 9000 }),
     ).rejects.toMatchObject(
       errorWithCode('drain-timed-out', { reason: 'volume pv-1 to be detached' }),
     )
 
     cluster.attachments.length = 0
-    expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual([])
+    expect((await drainNode(createContext(), 'w-1', options)).evicted).toEqual([])
   })
 })
 
 describe('draining a node fails without a change and reports', () => {
   const expectRefusal = async (): Promise<unknown> => {
-    const error = await drainNode(cluster.access, 'w-1', options).catch((thrown: unknown) => thrown)
+    const error = await drainNode(createContext(), 'w-1', options).catch(
+      (thrown: unknown) => thrown,
+    )
     expect([await isNodeCordoned('w-1'), cluster.evictions]).toEqual([false, []])
     return error
   }
@@ -313,13 +306,13 @@ describe('draining a node fails without a change and reports', () => {
       errorWithCode('pods-without-controller', { pods: 'default/alone-1' }),
     )
     expect(
-      await drainNode(cluster.access, 'w-1', { ...options, standalone: 'leave' }),
+      await drainNode(createContext(), 'w-1', { ...options, standalone: 'leave' }),
     ).toMatchObject({
       evicted: [],
       left: ['default/alone-1'],
     })
     expect(
-      (await drainNode(cluster.access, 'w-1', { ...options, standalone: 'delete' })).evicted,
+      (await drainNode(createContext(), 'w-1', { ...options, standalone: 'delete' })).evicted,
     ).toEqual(['default/alone-1'])
   })
 

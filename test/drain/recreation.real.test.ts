@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { assessDrain } from '../../src/drain/assess.js'
-import { drainNode } from '../../src/drain/drain.js'
-import { findRecreationLosses } from '../../src/drain/recreation.js'
+import { assessDrain } from '../../src/drain/predict-drain.js'
+import { movePods } from '../../src/steps/move-pods.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 
@@ -18,8 +17,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const labels = { app: 'web' }
 
     /**
-     * A namespace with a controller and its ready pods. There is no controller manager, so the test
-     * creates them.
+     * A namespace with a controller and its ready pods, on a node of the same name. There is no
+     * controller manager, so the test creates them.
      */
     const createApplication = async (
       namespace,
@@ -44,7 +43,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       for (let i = 0; i < replicas; i++) {
         const pod = {
           metadata: { name: `web-${i}`, namespace, labels, ownerReferences },
-          spec: { nodeName: 'w-1', containers: [container] },
+          spec: { nodeName: namespace, containers: [container] },
         }
         await vi.waitFor(() => create('Pod', namespace, '', pod), waitOptions)
 
@@ -58,8 +57,15 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     const listPods = async (namespace) =>
       (await server.client.list(`/api/v1/namespaces/${namespace}/pods`)).items
 
-    const findLosses = async (namespace) =>
-      findRecreationLosses(server.client, await listPods(namespace))
+    const createContext = () => ({
+      api: async () => server.client,
+      resetApiClient: () => {},
+      emit: () => {},
+    })
+
+    const findLosses = async (namespace) => {
+      return (await assessDrain(createContext(), namespace, { kind: 'drain' })).losses
+    }
 
     /** The admission plugins read objects from caches. */
     const expectReason = (namespace, reason) =>
@@ -89,7 +95,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     beforeAll(async () => {
       etcd = await EtcdCluster.start(etcdBinary(), 1)
-      server = await ApiServer.start(apiServerBinary(), etcd)
+      server = await ApiServer.start(apiServerBinary(), etcd, {
+        'disable-admission-plugins': 'TaintNodesByCondition',
+      })
+
+      const conditions = [{ type: 'Ready', status: 'True' }]
+      await create('Node', undefined, 'spare', { status: { conditions } })
     })
     afterAll(async () => {
       await server?.stop()
@@ -106,29 +117,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       })
       await expectReason('strict', expect.stringMatching(/^violates PodSecurity/))
       expect(await findLosses('strict')).toMatchObject([
-        { application: 'ReplicaSet strict/web', problem: { code: 'Q4421', machine: 'w-1' } },
+        { application: 'ReplicaSet strict/web', problem: { code: 'Q4421', machine: 'strict' } },
       ])
     })
 
-    it('are reported in the drain plan, and not evicted', async () => {
-      let nowMs = 0
+    it('are not evicted', async () => {
+      const drain = movePods(createContext(), 'strict', 'step', { kind: 'drain' })
 
-      const sleep = async (ms) => {
-        nowMs += ms
-      }
-
-      const access = {
-        api: async () => server.client,
-        resetApiClient: () => {},
-        clock: { nowMs: () => nowMs, sleep },
-      }
-
-      expect((await assessDrain(access, 'w-1', { kind: 'drain' })).losses).toMatchObject([
-        { problem: { code: 'Q4421' } },
-      ])
-      await expect(drainNode(access, 'w-1', { kind: 'drain' })).rejects.toMatchObject({
-        errors: [{ problem: { code: 'Q4421' } }],
-      })
+      await expect(drain).rejects.toMatchObject({ problem: { code: 'Q4421' } })
       expect((await listPods('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([
         undefined,
         undefined,
@@ -195,6 +191,31 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
       await create('Secret', 'files', 'tls')
       expect(await findLosses('files')).toEqual([])
+    })
+
+    it.each([
+      ['Secret', 'secretKeyRef', 'secret'],
+      ['ConfigMap', 'configMapKeyRef', 'configMap'],
+    ])('are found if a %s has lost a required key', async (kind, reference, source) => {
+      const namespace = `keys-${kind.toLowerCase()}`
+      const env = [
+        { name: 'A', valueFrom: { [reference]: { name: 'db', key: 'user' } } },
+        { name: 'B', valueFrom: { [reference]: { name: 'db', key: 'extra', optional: true } } },
+      ]
+      const sources = [{ [source]: { name: 'db', items: [{ key: 'tls.key', path: 'key' }] } }]
+      const volumes = [{ name: 'keys', projected: { sources } }]
+
+      await createApplication(namespace, { spec: { containers: [{ ...container, env }], volumes } })
+      const { metadata } = await create(kind, namespace, 'db')
+      const path = await server.client.getObjectPath({ apiVersion: 'v1', kind, metadata })
+      await expectReason(namespace, `the ${kind} db has no key user`)
+
+      await server.client.patch(path, { data: { user: 'YQ==' } })
+      await expectReason(namespace, `the ${kind} db has no key tls.key`)
+
+      const complete = await server.client.patch(path, { data: { 'tls.key': '' }, immutable: true })
+      expect(await findLosses(namespace)).toEqual([])
+      expect(await server.client.get(path)).toEqual(complete)
     })
 
     it('are found behind a webhook that does not respond', async () => {

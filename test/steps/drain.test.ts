@@ -80,7 +80,10 @@ it('refuses to upgrade a node whose pods fit on no other node, and leaves them t
   await drainForUpgrade.run({ ...ctx, acceptLoss: true }, 'w-1')
   expect([model.evictions, notes]).toEqual([
     [],
-    ['these pods cannot move, and stay on the machine: default/web-1'],
+    [
+      expect.stringMatching(/web is down if the new kubelet restarts/),
+      'these pods cannot move, and stay on the machine: default/web-1',
+    ],
   ])
 })
 

@@ -8,7 +8,7 @@ export const machineDrain = defineCommand({
   path: 'machine drain',
   summary: 'Move all pods of a machine to other machines',
   about:
-    'Cordons the node, then evicts its pods within their disruption budgets. If pods have several replicas and no budget, quorate moves them one after another, so that one is always ready. Waits until the pods have terminated and their volumes are detached. Does not evict DaemonSet pods. If a budget can never allow an eviction, or an application would lose its last replica, quorate reports it and changes nothing. Machines of two zones cannot be drained at the same time. After a timeout, the node accepts new pods again.',
+    'Cordons the node, and moves its pods. The single replica of a Deployment gets its replacement first, unless it has the annotation quorate.dev/drain: evict, or could not run twice. Other pods are evicted within their disruption budgets, or else while enough of their replicas are ready. Waits until the pods have terminated, their volumes are detached and the applications are ready again. Does not evict DaemonSet pods. If a budget can never allow an eviction, or an application would lose its last replica, its majority or its data, quorate reports it and changes nothing. After a timeout, the node accepts new pods again.',
   arguments: [machineArgument, fileArgument],
   flags: [
     {

@@ -1,7 +1,7 @@
 // Renders the effects of a plan: diffs of files and Kubernetes objects, manual edits, and what
 // applications would lose. An item's `of` is its file path or `Kind namespace/name`.
 
-import type { Difference, Edit, Loss, PlannedStep } from '../../model/plan.js'
+import type { Difference, Disruption, Edit, Loss, PlannedStep } from '../../model/plan.js'
 import type { Style } from './topology.js'
 
 /** How many machines one line names. The default cluster has seven. */
@@ -210,4 +210,34 @@ export const renderLosses = (steps: readonly PlannedStep[], style: Style): strin
   )
 
   return renderSection('Losses, which require --accept-loss', lines, style)
+}
+
+const renderDisruption = ({ item, machines }: Group<Disruption>, { palette }: Style): string => {
+  const sign = item.effect === 'down' ? palette.yellow('!') : palette.cyan('~')
+  const place = palette.dim(`  (${formatMachineList(machines)})`)
+
+  return `  ${sign} ${item.application} ${item.reason}${place}`
+}
+
+/** Renders what the drains mean for applications, the outages first. */
+export const renderDisruptions = (steps: readonly PlannedStep[], style: Style): string[] => {
+  const groups = groupItems(
+    steps,
+    (step) => step.disruptions?.filter(({ reason }) => reason !== ''),
+    ({ application, reason }) => [application, reason],
+  )
+
+  const lines = (['down', 'fewer-replicas', 'runs-twice'] as const)
+    .flatMap((effect) => groups.filter(({ item }) => item.effect === effect))
+    .map((group) => renderDisruption(group, style))
+
+  if (groups.some(({ item }) => item.effect === 'runs-twice')) {
+    const notes = [
+      'If a restart is rejected or reverted, the pod is evicted, and is down for its start time.',
+      'For a Deployment that must not run twice: kubectl annotate deployment NAME quorate.dev/drain=evict',
+    ]
+    lines.push(...notes.map((note) => style.palette.dim(`  ${note}`)))
+  }
+
+  return renderSection('Applications', lines, style)
 }

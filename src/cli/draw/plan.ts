@@ -16,6 +16,7 @@ import { renderProblem } from '../problems.js'
 import {
   formatMachineList,
   renderDifferences,
+  renderDisruptions,
   renderLosses,
   renderManualEdits,
 } from './differences.js'
@@ -109,6 +110,7 @@ export const renderConsequences = (plan: Plan, style: Style): string[] => {
   const { refusals = [] } = plan
   return [
     ...renderManualEdits(steps, style),
+    ...renderDisruptions(steps, style),
     ...renderLosses(steps, style),
     ...(plan.leftOut
       ? ['', `${style.palette.yellow('Left out')}, without a response: ${plan.leftOut.join(', ')}`]

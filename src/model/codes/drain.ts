@@ -68,9 +68,8 @@ PVC and remove the machine. A StatefulSet then creates a new PVC on another mach
     title: 'Nodes of another zone are drained',
     message: '{machine} is not drained, because {nodes} in zone {zone} already runs no new pods',
     remedy: 'complete the work there first: quorate machine uncordon {node}',
-    explain: `Applications usually have their replicas in different zones. If nodes of two zones are
-drained at the same time, a failure in the third zone can stop all of them. So quorate drains
-several machines at once only in the same zone. Nothing was changed.`,
+    explain: `Only releases up to 0.3.0 report this. A drain now counts the ready pods of each
+application, whatever the zones of the cordoned nodes (Q4306).`,
     exit: 1,
   },
   'Q4074 drain-timed-out': {
@@ -81,6 +80,9 @@ several machines at once only in the same zone. Nothing was changed.`,
 the evicted pods have terminated and their volumes are detached. Pods that were already moved stay
 on their new nodes. Without --timeout, a drain fails after ten minutes in which no pod was evicted
 or terminated; the grace period of a pod is added to that.
+
+A Job that has no retry left would fail for good, so a drain first waits up to ten minutes for it to
+finish. With --accept-loss, it does not wait.
 
 To find budgets that currently allow no eviction (ALLOWED DISRUPTIONS is 0):
   kubectl get pdb --all-namespaces`,

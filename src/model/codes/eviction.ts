@@ -52,13 +52,59 @@ quorate machine fence makes sure that the machine is off, and then releases its 
 reboot.target can be masked. The node accepts pods again, and quorate reboots no other machine.`,
     exit: 1,
   },
+  'Q4305 pod-loses-data': {
+    title: 'Pod that would lose its data',
+    message: '{application} would lose the data of pod {pod}: its PVC {claim} {reason}',
+    remedy:
+      'copy the data to another volume and use that, or add --accept-loss: then the pod {consequence}',
+    explain: `A PersistentVolume with a hostPath is a directory of whichever node runs the pod. Unless
+the volume has a node affinity, the scheduler moves the pod to another node, where it starts without
+its data. To keep the pod with its data, add spec.nodeAffinity to the volume.
+
+A PersistentVolumeClaim (PVC) that was deleted stays Terminating for as long as a pod uses it. When
+that pod is gone, so is the claim, and with the reclaim policy Delete also the volume.
+
+With --accept-loss, a reboot or an upgrade leaves the pod on its node, and the data stays in use. A
+drain or a removal evicts it.`,
+    exit: 1,
+  },
+  'Q4306 too-few-ready-replicas': {
+    title: 'Application with too few ready pods',
+    message: 'without pod {pod}, {application} would have {outcome}: {reason}',
+    remedy: 'get more of its pods ready, or add --accept-loss: then the pod {consequence}',
+    explain: `Without a PodDisruptionBudget, quorate stops a pod only if another one of its application
+stays ready. A StatefulSet needs all its other members, or a majority. With a budget, the budget
+decides instead.
+
+If only the leader of an application passes its readiness probe, a standby looks like a broken
+replica. --accept-loss then evicts the leader, so that a standby takes over.`,
+    exit: 1,
+  },
+  'Q4307 pod-would-preempt': {
+    title: 'Pod that fits only in the place of another application',
+    message:
+      '{application} would lose {outcome}, because the replacement of pod {pod} has a higher priority and fits only in its place on {node}',
+    remedy: 'make room on another node, or add --accept-loss',
+    explain: `If no node has room for a pod, the scheduler deletes pods of a lower priority. quorate
+predicts its choice, and refuses if that costs an application its last ready pod, or a StatefulSet
+its majority. Pods with a negative priority are meant to give way, and do not count.`,
+    exit: 1,
+  },
   'Q4421 pod-not-recreated': {
     title: 'Pod that its controller could not create again',
     message: 'pod {pod} runs, but {application} could not start another one: {reason}',
     remedy: 'remove this cause, or use --accept-loss',
     explain: `Pod Security, admission policies, quotas and webhooks apply only to new pods. A
-running pod also keeps its copy of a ConfigMap or Secret that was deleted. So an application can run
-for months although its pods cannot be created again, and the next eviction takes it down.
+running pod also keeps its copy of a ConfigMap or Secret that was deleted, or has lost a key. So an
+application can run for months although its pods cannot be created again, and the next eviction
+takes it down.
+
+A StatefulSet creates a member from its latest template, even if the rollout of that template is
+stuck. With the default podManagementPolicy, it creates one only while all earlier ones are ready.
+
+If the replacement of a single replica starts first and does not become ready, quorate undoes the
+restart, and the old pod keeps serving. If the application cannot run twice, for example because it
+holds a lock, annotate its Deployment with quorate.dev/drain=evict.
 
 The last ready replica also needs its images on the nodes that it may move to. Before the eviction,
 a test pod pulls them there, and does not run them. A plan or dry run only says where that is

@@ -17,7 +17,7 @@ export interface DrainRequest
 
 /**
  * Evicts the pods of a machine and prevents new ones until `uncordonMachine`. Throws
- * unknown-machine, other-zone-drained, the refusals of the guards and the errors of `drainNode`.
+ * unknown-machine, the refusals of the guards and the errors of `movePods`.
  */
 export const drainMachine = async (
   file: string | undefined,

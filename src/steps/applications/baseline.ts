@@ -5,7 +5,6 @@ import { groupBy } from '../../base/group-by.js'
 import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
 import { isTransient } from '../../client/kubernetes-error.js'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import {
   getApplicationName,
   getApplicationRef,
@@ -17,25 +16,15 @@ import {
   type Pod,
 } from '../../client/kubernetes-pod.js'
 import type { NodeClient } from '../../drain/access.js'
+import {
+  type Controller,
+  isRollingOut,
+  listNamespacePods,
+  resolveMaxUnavailable,
+} from '../../drain/controllers.js'
 import { isMovable, listPodsOnNode } from '../../drain/pods.js'
+import { withoutRestartMark } from '../../drain/rolling-restart.js'
 import { probeNamespace } from '../../render/probe.js'
-
-type StatusCounter =
-  | 'observedGeneration'
-  | 'updatedReplicas'
-  | 'updatedNumberScheduled'
-  | 'desiredNumberScheduled'
-
-export interface Workload extends KubernetesObject {
-  spec?: {
-    replicas?: number
-    progressDeadlineSeconds?: number
-    template?: Pod
-    paused?: boolean
-    updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } }
-  }
-  status?: Partial<Record<StatusCounter, number>>
-}
 
 /** An application that the disruption of a node can affect. Stored as JSON. */
 export interface Application {
@@ -56,29 +45,18 @@ export interface Application {
 }
 
 /** Where an operator keeps its template and its size is unknown, so its whole spec counts. */
-export const hashPodTemplate = ({ spec = {} }: Workload): string =>
-  sha256(JSON.stringify(spec.template ?? spec))
+export const hashPodTemplate = ({ spec = {} }: Controller): string =>
+  sha256(JSON.stringify(spec.template ? withoutRestartMark(spec.template) : spec))
 
-export const listNamespacePods = async (client: NodeClient, namespace: string): Promise<Pod[]> =>
-  (await client.list<Pod>(`/api/v1/namespaces/${namespace}/pods`)).items
+/** The ready pods that a rollout may take for its own reasons are not expected back. */
+const countExpectedPods = (workload: Controller | undefined, ready: number): number => {
+  if (!workload || !isRollingOut(workload)) return ready
 
-/** Whether the controller is replacing pods by itself. */
-export const isRollingOut = ({
-  apiVersion,
-  kind,
-  metadata,
-  spec,
-  status = {},
-}: Workload): boolean => {
-  if (apiVersion !== 'apps/v1' || kind === 'ReplicaSet') return false
-  if (spec?.paused || spec?.updateStrategy?.type === 'OnDelete') return false
+  const { replicas = ready } = workload.spec ?? {}
+  const isRecreated = workload.spec?.strategy?.type === 'Recreate'
+  const unavailable = isRecreated ? replicas : (resolveMaxUnavailable(workload) ?? 1)
 
-  const { observedGeneration = 0, updatedReplicas, updatedNumberScheduled = 0 } = status
-  const desired = spec?.replicas ?? status.desiredNumberScheduled ?? 0
-  const partition = spec?.updateStrategy?.rollingUpdate?.partition ?? 0
-  const updated = updatedReplicas ?? updatedNumberScheduled
-
-  return observedGeneration < Number(metadata.generation) || updated < desired - partition
+  return Math.min(ready, Math.max(1, replicas - unavailable))
 }
 
 const isTestPod = (pod: Pod): boolean =>
@@ -115,15 +93,14 @@ const describeApplication = async (
   const onError = ignoreOperatorError(['apps/v1', 'v1'].includes(reference.apiVersion))
   const path = await client.getObjectPath(reference).catch(onError)
   const workload =
-    path && readyHere > 0 ? await client.find<Workload>(path).catch(onError) : undefined
+    path && readyHere > 0 ? await client.find<Controller>(path).catch(onError) : undefined
 
   return {
     name: getApplicationName(pod),
     path,
     template: workload && hashPodTemplate(workload),
     readyHere,
-    // A rollout loses pods for its own reasons, but keeps the application available.
-    ready: workload && isRollingOut(workload) ? 1 : readyPods.length,
+    ready: countExpectedPods(workload, readyPods.length),
     unready: unreadyPods.length,
   }
 }

@@ -13,23 +13,18 @@ import {
 import { matchesLabelSelector, matchesNodeSelector } from '../../client/kubernetes-selector.js'
 import type { NodeClient } from '../../drain/access.js'
 import { describePodFailures } from '../../drain/blocked-evictions.js'
+import { type Controller, listNamespacePods } from '../../drain/controllers.js'
 import { nodePath } from '../../drain/cordon.js'
 import { awayTaintKey } from '../../drain/daemon-pods.js'
 import { listPodsOnNode } from '../../drain/pods.js'
 import type { PodFailure } from '../../drain/stuck-pods.js'
 import { readPodFailures, readWorkloadFailures } from '../../observe/pod-failures.js'
-import {
-  type Application,
-  hashPodTemplate,
-  ignoreOperatorError,
-  listNamespacePods,
-  type Workload,
-} from './baseline.js'
+import { type Application, hashPodTemplate, ignoreOperatorError } from './baseline.js'
 
 /** An application with fewer ready pods than in its baseline. */
 export interface Degradation {
   application: Application
-  workload: Workload | undefined
+  workload: Controller | undefined
   ready: number
   expected: number
   wasPreempted: boolean
@@ -75,11 +70,11 @@ const belongsOnNode = async (client: NodeClient, template: Pod, name: string): P
 const readWorkload = async (
   client: NodeClient,
   { path, template }: Application,
-): Promise<Workload | 'retired' | undefined> => {
+): Promise<Controller | 'retired' | undefined> => {
   if (!path) return undefined
 
   try {
-    const workload = await client.find<Workload>(path)
+    const workload = await client.find<Controller>(path)
     if (!workload || workload.metadata.deletionTimestamp) return 'retired'
 
     return template && hashPodTemplate(workload) !== template ? 'retired' : workload
@@ -90,7 +85,7 @@ const readWorkload = async (
 
 const readFailures = async (
   client: NodeClient,
-  workload: Workload | undefined,
+  workload: Controller | undefined,
   pods: readonly Pod[],
 ): Promise<PodFailure[]> => {
   // The finished pods of a controller may be months old.

@@ -2,6 +2,7 @@
 
 import type { Node } from '../../client/kubernetes-node.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
+import { getLedger } from '../../drain/ledger.js'
 import { baseStartMs } from '../../drain/start-time.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
@@ -78,6 +79,11 @@ export const recordApplications = async (ctx: Context, node: string): Promise<vo
   ])
   const others = current.filter(({ name }) => !pending.some((other) => other.name === name))
   const baseline = [...pending, ...others]
+
+  // No more of their pods are evicted while those of the earlier run are missing.
+  for (const { name, ready } of ctx.acceptLoss ? [] : pending) {
+    getLedger(ctx).expectReadyPods(name, ready)
+  }
 
   getBaselines(ctx).set(node, baseline)
   await writeApplicationRecord(ctx, node, baseline)

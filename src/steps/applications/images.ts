@@ -13,14 +13,14 @@ import {
   getApplicationRef,
   listContainers,
   type Pod,
-  podName,
 } from '../../client/kubernetes-pod.js'
 import { type NodeClient, queryApiServer } from '../../drain/access.js'
-import type { MovingReplica } from '../../drain/losses.js'
+import type { DrainAssessment } from '../../drain/assess.js'
+import type { MovingReplica } from '../../drain/destinations.js'
+import { buildRecreationLoss } from '../../drain/pod-losses.js'
+import { hasCurrentTemplate } from '../../drain/revisions.js'
 import { isDigest, normalizeImageName } from '../../image/reference.js'
 import type { Loss } from '../../model/plan.js'
-import { problem } from '../../model/problem.js'
-import { hasCurrentTemplate } from '../../observe/pod-failures.js'
 import type { StepContext } from '../context.js'
 import {
   deletePullPods,
@@ -35,6 +35,17 @@ const maxPullsPerPod = 3
 const parallelTests = 8
 
 type ImageLister = Memo<Set<string> | undefined>
+
+/** A replacement that starts first pulls its images itself, and does no harm if that fails. */
+export interface ImageNeed extends MovingReplica {
+  needsPull: boolean
+}
+
+export const listImageNeeds = ({ lastReplicas, singleReplicas }: DrainAssessment): ImageNeed[] =>
+  lastReplicas.map((replica) => ({
+    ...replica,
+    needsPull: !singleReplicas.restarts.has(getApplicationName(replica.pod)),
+  }))
 
 export interface ImageReview {
   losses: Loss[]
@@ -93,14 +104,6 @@ const listNextContainers = async (client: NodeClient, pod: Pod): Promise<Contain
 const toStoredName = (image: string): string =>
   isDigest(image) ? image : (normalizeImageName(image) ?? image)
 
-const toLoss = (pod: Pod, reason: string): Loss => {
-  const application = getApplicationName(pod)
-  const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? '', reason }
-  const location = { machine: pod.spec?.nodeName ?? '' }
-
-  return { loses: 'replica', application, problem: problem('pod-not-recreated', data, location) }
-}
-
 const onePerApplication = (losses: readonly Loss[]): Loss[] => [
   ...new Map(losses.map((loss) => [loss.application, loss])).values(),
 ]
@@ -110,7 +113,7 @@ const getArchitecture = ({ metadata }: Node): string | undefined =>
 
 const reviewReplica = async (
   ctx: StepContext,
-  { pod, nodes }: MovingReplica,
+  { pod, nodes, needsPull }: ImageNeed,
   listImages: ImageLister,
 ): Promise<ImageReview> => {
   const allContainers = await queryApiServer(ctx, (client) => listNextContainers(client, pod))
@@ -124,10 +127,10 @@ const reviewReplica = async (
     )
 
     const absent = images && containers.find(({ imagePullPolicy }) => imagePullPolicy === 'Never')
-    if (!absent) return containers.length > 0 ? [{ pod, containers, node }] : []
+    if (!absent) return needsPull && containers.length > 0 ? [{ pod, containers, node }] : []
 
     const reason = `${node} lacks the image ${absent.image}, and its imagePullPolicy is Never`
-    review.losses.push(toLoss(pod, reason))
+    review.losses.push(buildRecreationLoss(pod, reason))
     return []
   }
 
@@ -141,7 +144,7 @@ const reviewReplica = async (
 
 const reviewReplicas = async (
   ctx: StepContext,
-  replicas: readonly MovingReplica[],
+  replicas: readonly ImageNeed[],
   listImages: ImageLister,
 ): Promise<ImageReview> => {
   const reviews = await mapWithConcurrency(replicas, parallelTests, (replica) =>
@@ -157,13 +160,14 @@ const reviewReplicas = async (
 /** Everything that is known without a pull. Changes nothing. */
 export const reviewImages = async (
   ctx: StepContext,
-  replicas: readonly MovingReplica[],
+  replicas: readonly ImageNeed[],
 ): Promise<ImageReview> => {
   const { losses, tests } = await reviewReplicas(ctx, replicas, getSharedState(ctx).listImages)
 
   await mapWithConcurrency(tests, parallelTests, async (test) => {
     const result = await queryApiServer(ctx, (client) => findAdmittedManifest(client, test))
-    if (typeof result === 'string') losses.push(toLoss(test.pod, describeUntested(test, result)))
+    if (typeof result === 'string')
+      losses.push(buildRecreationLoss(test.pod, describeUntested(test, result)))
   })
 
   return { losses: onePerApplication(losses), tests }
@@ -175,7 +179,7 @@ export const reviewImages = async (
  */
 export const findImageLosses = async (
   ctx: StepContext,
-  replicas: readonly MovingReplica[],
+  replicas: readonly ImageNeed[],
   deadlineMs: number,
 ): Promise<Loss[]> => {
   const state = getSharedState(ctx)
@@ -191,7 +195,8 @@ export const findImageLosses = async (
     if (result.state === 'pulled' || result.state === 'dropped') return
 
     if (ctx.acceptLoss) ctx.emit({ type: 'note', level: 'warning', text: result.reason })
-    if (result.state === 'failed' || !ctx.acceptLoss) losses.push(toLoss(test.pod, result.reason))
+    if (result.state === 'failed' || !ctx.acceptLoss)
+      losses.push(buildRecreationLoss(test.pod, result.reason))
   })
 
   return onePerApplication(losses)

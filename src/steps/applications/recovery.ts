@@ -8,6 +8,7 @@ import { isCordoned, type Node } from '../../client/kubernetes-node.js'
 import { getGracePeriodMs, isPodTerminating } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
 import { nodePath } from '../../drain/cordon.js'
+import { getLedger } from '../../drain/ledger.js'
 import {
   baseStartMs,
   getDeclaredStartMs,
@@ -44,7 +45,10 @@ const isUnderWay = ({ pod, kind, finalAfterMs }: PodFailure): boolean =>
   pod !== undefined && kind !== 'image' && finalAfterMs === undefined && isStarting(pod)
 
 /** How long an application may go without progress. */
-const getTimeLimitMs = ({ workload, failures }: Degradation): number => {
+export const getTimeLimitMs = ({
+  workload,
+  failures,
+}: Pick<Degradation, 'workload' | 'failures'>): number => {
   const progressDeadlineMs = (workload?.spec?.progressDeadlineSeconds ?? 0) * 1000
 
   const limitsMs = failures.map((failure) => {
@@ -73,9 +77,8 @@ const hasNoNode = ({ kind, pod }: PodFailure): boolean =>
   kind === 'unschedulable' && !pod?.status?.nominatedNodeName
 
 /** Whether an application serves, and its other replicas fit on none of the remaining nodes. */
-const onlyLacksNode = ({ ready, wasPreempted, failures, earlierFailures }: Degradation): boolean =>
+const onlyLacksNode = ({ ready, failures, earlierFailures }: Degradation): boolean =>
   ready > 0 &&
-  !wasPreempted &&
   failures.length > earlierFailures &&
   failures.filter((failure) => !hasNoNode(failure)).length <= earlierFailures
 
@@ -103,7 +106,7 @@ export const buildStartingError = (node: string, { degraded }: Recovery): Proble
 export const waitForApplications = (
   access: ApiAccess,
   node: string,
-  baseline: readonly Application[],
+  recorded: readonly Application[],
   {
     staysAway,
     mayStayCordoned,
@@ -112,6 +115,13 @@ export const waitForApplications = (
 ): Promise<Recovery> => {
   const { signal, clock = realClock } = access
   const startedMs = clock.nowMs()
+
+  // A record from while another node of the batch was away lacks the pods of that node.
+  const baseline = recorded.map((application) => {
+    const ready = Math.max(application.ready, getLedger(access).countReadyBefore(application.name))
+    return { ...application, ready }
+  })
+
   const findStuck = trackStuckPods(clock)
   const seenProgress = new Set<string>()
   const progressTimesMs = new Map<Application, number>()

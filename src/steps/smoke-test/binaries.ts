@@ -2,8 +2,8 @@
 // steps, and are never rolled back. So the first step records what works on the node (the
 // baseline), and the last one compares with that and can only stop the rollout.
 
-import { cordonReasons } from '../../drain/assess.js'
 import { cordon } from '../../drain/cordon.js'
+import { cordonReasons } from '../../drain/intent.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../context.js'

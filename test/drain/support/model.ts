@@ -96,10 +96,11 @@ export class ModelCluster {
   #start(app: string, node: string, startS: number): void {
     const workload = this.workloads.get(app)
     const name = `${app}-${++this.#count}`
+    const apiVersion = workload?.kind === 'Job' ? 'batch/v1' : 'apps/v1'
     const ownerReferences =
       workload?.kind === undefined
         ? []
-        : [{ apiVersion: 'apps/v1', kind: workload.kind, name: app, controller: true }]
+        : [{ apiVersion, kind: workload.kind, name: app, controller: true }]
 
     const metadata = {
       name,
@@ -239,7 +240,8 @@ export class ModelCluster {
   #controller(path: string): unknown {
     const app = path.split('/').at(-1) ?? ''
     return {
-      metadata: { name: app },
+      kind: this.workloads.get(app)?.kind,
+      metadata: { name: app, namespace: 'default' },
       spec: {
         replicas: this.workloads.get(app)?.replicas,
         ...this.workloads.get(app)?.controllerSpec,
@@ -249,15 +251,26 @@ export class ModelCluster {
   }
 
   get client(): NodeClient {
-    const find = async (path: string): Promise<unknown> =>
-      path.startsWith('/api/v1/nodes/')
-        ? this.nodes.get(path.split('/').at(-1) ?? '')
-        : this.#controller(path)
+    const find = async (path: string): Promise<unknown> => {
+      const name = path.split('/').at(-1) ?? ''
+      if (path.startsWith('/api/v1/nodes/')) return this.nodes.get(name)
+
+      return path.includes('/pods/') ? this.pods.get(name) : this.#controller(path)
+    }
+
+    const listControllers = (kind: string) =>
+      [...this.workloads.keys()]
+        .map((app) => this.#controller(app))
+        .filter((controller) => controller.kind === kind)
 
     const lists: Record<string, () => KubernetesObject[]> = {
       '/api/v1/nodes': () => [...this.nodes.values()],
       '/api/v1/pods': () => [...this.pods.values()].map(this.#toApiPod),
       '/api/v1/namespaces/default/pods': () => [...this.pods.values()].map(this.#toApiPod),
+      '/apis/apps/v1/replicasets': () => listControllers('ReplicaSet'),
+      '/apis/apps/v1/statefulsets': () => listControllers('StatefulSet'),
+      '/apis/apps/v1/daemonsets': () => listControllers('DaemonSet'),
+      '/apis/batch/v1/jobs': () => listControllers('Job'),
       '/api/v1/events': () => this.preemptions,
       '/api/v1/persistentvolumes': () => this.volumes,
       '/api/v1/persistentvolumeclaims': () => this.claims,

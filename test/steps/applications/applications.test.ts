@@ -1,11 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest'
+import { isRollingOut } from '../../../src/drain/controllers.js'
 import { cordon, uncordon } from '../../../src/drain/cordon.js'
-import { watchRefusedEvictions } from '../../../src/drain/eviction-watch.js'
-import { isRollingOut } from '../../../src/steps/applications/baseline.js'
+import { watchWaitingEvictions } from '../../../src/drain/eviction-watch.js'
 import { findDegradedApplications } from '../../../src/steps/applications/degraded.js'
 import { recordApplications, requireApplications } from '../../../src/steps/applications/guard.js'
 import { waitForApplications } from '../../../src/steps/applications/recovery.js'
-import { movePods, previewDrain } from '../../../src/steps/move-pods.js'
+import { movePods } from '../../../src/steps/move-pods.js'
+import { previewDrain } from '../../../src/steps/preview-drain.js'
 import { findApplicationRegressions } from '../../../src/steps/smoke-test/applications.js'
 import { ModelCluster } from '../../drain/support/model.js'
 
@@ -237,7 +238,7 @@ it('a preempted application is named even if it recovers', async () => {
 
   await drain()
 
-  expect(notes).toEqual([expect.stringMatching(/preempted .*default\/web$/)])
+  expect(notes.at(-1)).toMatch(/preempted .*default\/web$/)
 })
 
 it('a pull that cannot be tested has not passed', async () => {
@@ -257,9 +258,9 @@ it("the plan and the run name the emptyDirs of the user's pods", async () => {
   model.run('own', { replicas: 1, kind: 'ReplicaSet', spec, labels }, ['w-1'])
   const note = 'deletes the emptyDir data of these pods: default/web-1 (data)'
 
-  expect(await preview()).toEqual({ losses: [], obstacles: [], notes: [note] })
+  expect(await preview()).toMatchObject({ losses: [], obstacles: [], notes: [note] })
   await drain()
-  expect(notes).toEqual([note])
+  expect(notes.filter((text) => text.includes('emptyDir'))).toEqual([note])
 })
 
 it.each([
@@ -277,19 +278,19 @@ it.each([
 it('a pod gets its time again when its node returns from maintenance', async () => {
   runWeb({ unreadyStatus: { ...startingFor(900), ...unpullable } }, ['w-1', 'w-2'])
   breakPods('web-2')
-  const watch = watchRefusedEvictions(model.access, 'w-1', new Set())
+  const watch = watchWaitingEvictions(model.access, 'w-1')
   const { items } = await model.client.list('/api/v1/pods')
   const lookLater = () => {
     model.advance(60_000)
-    return watch(items.slice(0, 1))
+    return watch(items.slice(0, 1), new Set())
   }
 
   await cordon(model.access, 'w-2', 'reboot')
   await lookLater()
   await uncordon(model.access, 'w-2', 'reboot')
 
-  expect(await lookLater()).toHaveLength(1)
-  await expect(lookLater()).rejects.toMatchObject(failure('Q4421', /web-2/))
+  expect(await lookLater()).toMatchObject({ blocked: [{ cause: 'last-replica' }], hopeless: [] })
+  expect((await lookLater()).hopeless).toHaveLength(1)
 })
 
 it.each([

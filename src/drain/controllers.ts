@@ -1,0 +1,178 @@
+// The built-in controllers of pods, with the fields that decide how their pods may be stopped.
+
+import { groupBy } from '../base/group-by.js'
+import type { KubernetesObject } from '../client/kubernetes-object.js'
+import {
+  getApplicationName,
+  getApplicationRef,
+  isFinished,
+  isPodTerminating,
+  type Pod,
+} from '../client/kubernetes-pod.js'
+import type { NodeClient } from './access.js'
+
+export interface PodFailureRule {
+  action: string
+  onExitCodes?: { operator: 'In' | 'NotIn'; values: number[] }
+  onPodConditions?: { type: string; status?: string }[]
+}
+
+/** Each kind has only some of these fields. */
+export interface Controller extends KubernetesObject {
+  spec?: {
+    replicas?: number
+    template?: Pod
+    minReadySeconds?: number
+    progressDeadlineSeconds?: number
+    paused?: boolean
+    strategy?: { type?: string; rollingUpdate?: RollingUpdate }
+    updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } }
+    podManagementPolicy?: string
+    ordinals?: { start?: number }
+    volumeClaimTemplates?: KubernetesObject[]
+    backoffLimit?: number
+    backoffLimitPerIndex?: number
+    podFailurePolicy?: { rules: PodFailureRule[] }
+  }
+  status?: {
+    observedGeneration?: number
+    replicas?: number
+    updatedReplicas?: number
+    updatedNumberScheduled?: number
+    desiredNumberScheduled?: number
+    currentReplicas?: number
+    currentRevision?: string
+    updateRevision?: string
+    failed?: number
+  }
+}
+
+type RollingUpdate = Partial<Record<'maxSurge' | 'maxUnavailable', number | string>>
+
+/** An application with its unfinished pods on all nodes. */
+export interface Replicas {
+  /** `Kind namespace/name`. */
+  application: string
+  /** Undefined for a pod of an operator, or without a controller. */
+  controller: Controller | undefined
+  pods: readonly Pod[]
+}
+
+const collections: Readonly<Record<string, readonly [group: string, plural: string]>> = {
+  'apps/v1 Deployment': ['/apis/apps/v1', 'deployments'],
+  'apps/v1 ReplicaSet': ['/apis/apps/v1', 'replicasets'],
+  'apps/v1 StatefulSet': ['/apis/apps/v1', 'statefulsets'],
+  'apps/v1 DaemonSet': ['/apis/apps/v1', 'daemonsets'],
+  'batch/v1 Job': ['/apis/batch/v1', 'jobs'],
+  'v1 ReplicationController': ['/api/v1', 'replicationcontrollers'],
+}
+
+const getTypeKey = ({ apiVersion, kind }: KubernetesObject): string => `${apiVersion} ${kind}`
+
+/** The controllers of these pods, by application. One request for each kind. */
+export const listControllers = async (
+  client: NodeClient,
+  pods: readonly Pod[],
+): Promise<Map<string, Controller>> => {
+  const controllers = new Map<string, Controller>()
+
+  const listKind = async ([typeKey, [group, plural]]: [string, readonly string[]]) => {
+    const [apiVersion = '', kind = ''] = typeKey.split(' ')
+    const { items } = await client.list<Controller>(`${group}/${plural}`)
+
+    for (const item of items) {
+      const { namespace, name } = item.metadata
+      controllers.set(`${kind} ${namespace}/${name}`, { ...item, apiVersion, kind })
+    }
+  }
+
+  const usedTypes = new Set(pods.map(getApplicationRef).map(getTypeKey))
+  const usedCollections = Object.entries(collections).filter(([key]) => usedTypes.has(key))
+  await Promise.all(usedCollections.map(listKind))
+
+  return controllers
+}
+
+/** Undefined if the controller of the pod's application is not built into Kubernetes. */
+export const getControllerPath = (pod: Pod): string | undefined => {
+  const reference = getApplicationRef(pod)
+  const [group, plural] = collections[getTypeKey(reference)] ?? []
+  const { namespace, name } = reference.metadata
+
+  return group && `${group}/namespaces/${namespace}/${plural}/${name}`
+}
+
+export const listNamespacePods = async (client: NodeClient, namespace: string): Promise<Pod[]> =>
+  (await client.list<Pod>(`/api/v1/namespaces/${namespace}/pods`)).items
+
+export const groupReplicas = (
+  pods: readonly Pod[],
+  controllers: ReadonlyMap<string, Controller>,
+): Map<string, Replicas> => {
+  const groups = groupBy(
+    pods.filter((pod) => !isFinished(pod)),
+    getApplicationName,
+  )
+
+  return new Map(
+    [...groups].map(([application, members]) => [
+      application,
+      { application, controller: controllers.get(application), pods: members },
+    ]),
+  )
+}
+
+/** Reads the applications of these pods as they are now. */
+export const readReplicas = async (
+  client: NodeClient,
+  pods: readonly Pod[],
+): Promise<Map<string, Replicas>> => {
+  const controllers = new Map<string, Controller>()
+  const readController = async ([application, [pod]]: [string, Pod[]]): Promise<void> => {
+    const path = pod && getControllerPath(pod)
+    const controller = path && (await client.find<Controller>(path))
+    if (controller) controllers.set(application, controller)
+  }
+
+  await Promise.all([...groupBy(pods, getApplicationName)].map(readController))
+
+  const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace ?? 'default'))
+  const lists = await Promise.all([...namespaces].map((name) => listNamespacePods(client, name)))
+
+  return groupReplicas(lists.flat(), controllers)
+}
+
+/** Where an operator keeps its size is unknown, so its pods stand for it. */
+export const countDesiredPods = ({ controller, pods }: Replicas): number =>
+  controller?.spec?.replicas ?? pods.filter((pod) => !isPodTerminating(pod)).length
+
+/**
+ * How many pods a Deployment's own rollout takes down at once (Kubernetes: ResolveFenceposts).
+ * Undefined for other kinds, and for the strategy Recreate.
+ */
+export const resolveMaxUnavailable = ({ spec }: Controller): number | undefined => {
+  const { replicas = 1, strategy } = spec ?? {}
+  if (!strategy?.rollingUpdate) return undefined
+
+  const resolve = (value: number | string = 0): number =>
+    typeof value === 'number' ? value : (replicas * Number.parseInt(value, 10)) / 100
+
+  const maxSurge = Math.ceil(resolve(strategy.rollingUpdate.maxSurge))
+  const maxUnavailable = Math.floor(resolve(strategy.rollingUpdate.maxUnavailable))
+
+  return maxSurge === 0 && maxUnavailable === 0 ? 1 : maxUnavailable
+}
+
+/** Whether the controller is replacing pods by itself. */
+export const isRollingOut = (controller: Controller): boolean => {
+  const { apiVersion, kind, metadata, spec, status = {} } = controller
+  if (apiVersion !== 'apps/v1' || kind === 'ReplicaSet') return false
+  if (spec?.paused || spec?.updateStrategy?.type === 'OnDelete') return false
+
+  const { observedGeneration = 0, updatedReplicas, updatedNumberScheduled = 0 } = status
+  const desired = spec?.replicas ?? status.desiredNumberScheduled ?? 0
+  const partition = spec?.updateStrategy?.rollingUpdate?.partition ?? 0
+  const updated = updatedReplicas ?? updatedNumberScheduled
+
+  return observedGeneration < Number(metadata.generation) || updated < desired - partition
+}

@@ -1,0 +1,90 @@
+// Asks the API server what the objects alone do not show: whether it would admit the replacements
+// of a node's pods, and their restarts. Changes nothing.
+
+import { mapWithConcurrency } from '../base/concurrency.js'
+import { getOrCreate } from '../base/get-or-create.js'
+import {
+  getApplicationName,
+  getControllerRef,
+  isServing,
+  type Pod,
+} from '../client/kubernetes-pod.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
+import { isDeletedBeforeReboot } from './daemon-pods.js'
+import { type DrainState, getReplicas, isSingleReplica } from './drain-state.js'
+import type { DrainKind } from './intent.js'
+import { getNodeName, isMovable } from './pods.js'
+import { testRecreation } from './recreation.js'
+import { requestRestart } from './rolling-restart.js'
+import { findSecondCopyObstacle } from './second-copy.js'
+import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
+
+/** What is known about the next pod of an application. */
+export interface Evidence {
+  /** Why it could not start. */
+  blocker?: string | undefined
+  /** The webhook that must admit it, and that only the current pod serves. */
+  webhook?: string | undefined
+  /** Why it cannot start while the current pod runs. */
+  restartObstacle?: string | undefined
+}
+
+/** By the name of the application. */
+export type EvidenceMap = Map<string, Evidence>
+
+const parallelApplications = 16
+
+/** Whether a drain of this kind deletes the pod, and its controller is to replace it. */
+export const needsReplacement = (pod: Pod, kind: DrainKind): boolean =>
+  isServing(pod) &&
+  getControllerRef(pod) !== undefined &&
+  (isMovable(pod) || (kind === 'reboot' && isDeletedBeforeReboot(pod)))
+
+const testApplication = async (
+  client: NodeClient,
+  pod: Pod,
+  state: DrainState,
+): Promise<Evidence> => {
+  const replicas = getReplicas(state, pod)
+  const deployment = isSingleReplica(replicas) ? replicas.controller : undefined
+  const mayRestart = deployment && !findSecondCopyObstacle(pod, deployment, state)
+
+  const [{ blocker, isQuotaFull }, rejection] = await Promise.all([
+    testRecreation(client, pod),
+    mayRestart ? requestRestart(client, pod, deployment, { dryRun: true }) : undefined,
+  ])
+
+  const quotaObstacle = 'its ResourceQuota has no room for a second pod'
+  return { blocker, restartObstacle: mayRestart && isQuotaFull ? quotaObstacle : rejection }
+}
+
+/** A plan assesses all nodes from one state, and tests each controller only once. */
+const resultsByState = new WeakMap<DrainState, Map<string, Promise<Evidence>>>()
+
+/** Tests one pod of each application on the node that `evidence` does not have yet, and adds it. */
+export const addDryRuns = async (
+  access: ApiAccess,
+  state: DrainState,
+  node: string,
+  kind: DrainKind,
+  evidence: EvidenceMap,
+): Promise<void> => {
+  const pods = state.pods.filter((pod) => getNodeName(pod) === node && needsReplacement(pod, kind))
+  const untested = new Map(pods.map((pod) => [getApplicationName(pod), pod]))
+  for (const application of evidence.keys()) untested.delete(application)
+  if (untested.size === 0) return
+
+  const test = (pod: Pod): Promise<Evidence> =>
+    queryApiServer(access, (client) => testApplication(client, pod, state))
+
+  const results = getOrCreate(resultsByState, state, () => new Map())
+  const findWebhook = await queryApiServer(access, createBlockingWebhookFinder)
+
+  await mapWithConcurrency([...untested], parallelApplications, async ([application, pod]) => {
+    const key = `${application} ${getControllerRef(pod)?.name}`
+    const result = await getOrCreate(results, key, () => test(pod))
+    const webhook = await queryApiServer(access, (client) => findWebhook(client, pod))
+
+    evidence.set(application, { ...result, webhook })
+  })
+}

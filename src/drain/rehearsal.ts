@@ -1,0 +1,130 @@
+// Plays the evictions of a drain through on a copy of the pods, with the rules of the real drain.
+// It shows which evictions would wait, and which would wait for ever.
+
+import { getOrCreate } from '../base/get-or-create.js'
+import { getApplicationName, isServing, type Pod, podName } from '../client/kubernetes-pod.js'
+import { type BlockedEviction, findBlockedEviction } from './blocked-evictions.js'
+import { type Budget, findPodBudgets, isOperatorManaged } from './budgets.js'
+import type { Replicas } from './controllers.js'
+import { type DrainState, getReplicas } from './drain-state.js'
+import type { Unreplaced } from './eviction-rules.js'
+import { asTerminating } from './ledger.js'
+import { getNodeName } from './pods.js'
+import { diagnosePod, type PodFailure } from './stuck-pods.js'
+
+export interface RehearsalInput {
+  /** In the order of their eviction. */
+  podsToEvict: readonly Pod[]
+  /** Pods that are down during the whole drain, together with another node. */
+  stoppedPods: readonly Pod[]
+  /** The pods whose replacement fits on no node, with the reason. */
+  unplaced: ReadonlyMap<Pod, string>
+  /** The applications that may lose any number of pods. */
+  exempt: ReadonlySet<string>
+  findUnreplaced: (replicas: Replicas) => Unreplaced
+  isHopeless: (eviction: BlockedEviction) => boolean
+}
+
+export interface Rehearsal {
+  /** Evictions that wait for pods that may still become ready. */
+  delayed: BlockedEviction[]
+  hopeless: BlockedEviction[]
+}
+
+const nothingUnreplaced: Unreplaced = { missing: 0, candidates: [] }
+
+export const asReady = (pod: Pod): Pod => ({
+  ...pod,
+  metadata: { ...pod.metadata, deletionTimestamp: undefined },
+  status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
+})
+
+const asPending = (pod: Pod): Pod => ({ ...pod, status: { phase: 'Pending' } })
+
+export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Rehearsal => {
+  const { podsToEvict, stoppedPods, unplaced, exempt, findUnreplaced, isHopeless } = input
+  const rehearsal: Rehearsal = { delayed: [], hopeless: [] }
+
+  /** What has become of each pod so far. */
+  const successors = new Map(stoppedPods.map((pod) => [pod, asTerminating(pod)]))
+  const getSuccessor = (pod: Pod): Pod => successors.get(pod) ?? pod
+  const predictedFailures = new Map<Pod, PodFailure>()
+  const podsByBudget = new Map<Budget, Pod[]>()
+  const settledApplications = new Set<string>()
+
+  const getCurrentReplicas = (pod: Pod): Replicas => {
+    const replicas = getReplicas(state, pod)
+    return { ...replicas, pods: replicas.pods.map(getSuccessor) }
+  }
+
+  const findBlocked = (pod: Pod): BlockedEviction | undefined => {
+    const replicas = getCurrentReplicas(pod)
+    const { application } = replicas
+
+    const listBudgetPods = (budget: Budget): Pod[] => {
+      const peers = getOrCreate(podsByBudget, budget, () =>
+        state.pods.filter((other) => findPodBudgets(other, [budget]).length > 0),
+      )
+
+      // An operator changes its budgets once it sees the drain.
+      return isOperatorManaged(pod, budget) ? peers : peers.map(getSuccessor)
+    }
+
+    return findBlockedEviction(pod, {
+      replicas,
+      unreplaced: settledApplications.has(application)
+        ? nothingUnreplaced
+        : findUnreplaced(replicas),
+      isExempt: exempt.has(application),
+      budgets: state.budgets,
+      listBudgetPods,
+      diagnose: (other) => predictedFailures.get(other) ?? diagnosePod(other, state),
+    })
+  }
+
+  /** Assumes that just enough of the pods become ready. */
+  const endWait = ({ failures, missing }: BlockedEviction): void => {
+    const awaitedPods = failures.flatMap(({ pod }) => pod ?? []).slice(0, Math.max(0, missing))
+    for (const pod of awaitedPods) successors.set(pod, asReady(pod))
+  }
+
+  const evict = (pod: Pod): void => {
+    const reason = unplaced.get(pod)
+    if (isServing(pod)) settledApplications.add(getApplicationName(pod))
+    else if (reason === undefined) return
+
+    const successor = reason === undefined ? asReady(pod) : asPending(pod)
+    successors.set(pod, successor)
+    if (reason === undefined) return
+
+    predictedFailures.set(successor, {
+      kind: 'unschedulable',
+      subject: `pod ${podName(pod)} on ${getNodeName(pod)}`,
+      reason: `has to stop too, and fits on no other node (${reason})`,
+    })
+  }
+
+  for (const pod of podsToEvict) {
+    // An earlier wait may have assumed that this pod is ready.
+    successors.delete(pod)
+
+    const blocked = findBlocked(pod)
+    if (blocked && isHopeless(blocked)) {
+      rehearsal.hopeless.push(blocked)
+      continue
+    }
+
+    if (blocked) {
+      const application = getApplicationName(pod)
+      const isNew = !rehearsal.delayed.some(
+        (other) => getApplicationName(other.pod) === application,
+      )
+      if (isNew) rehearsal.delayed.push(blocked)
+      endWait(blocked)
+    }
+
+    evict(pod)
+  }
+
+  return rehearsal
+}

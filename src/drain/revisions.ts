@@ -1,0 +1,67 @@
+// A StatefulSet or DaemonSet can replace a pod with one of another template. A ReplicaSet cannot.
+
+import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { isServing, type Pod } from '../client/kubernetes-pod.js'
+import type { Controller, Replicas } from './controllers.js'
+
+const getRevision = ({ metadata }: Pod): string | undefined =>
+  metadata.labels?.['controller-revision-hash']
+
+/** The number at the end of the name of a StatefulSet's pod. */
+export const getOrdinal = ({ metadata }: Pod): number => Number(/\d+$/.exec(metadata.name)?.[0])
+
+/** Whether a pod of a DaemonSet or StatefulSet is of its current template. True for other kinds. */
+export const hasCurrentTemplate = (workload: KubernetesObject, pod: Pod): boolean => {
+  const { kind, metadata, status } = workload as Controller
+  if (kind === 'StatefulSet') return getRevision(pod) === status?.updateRevision
+  if (kind !== 'DaemonSet') return true
+
+  const generation = metadata.annotations?.['deprecated.daemonset.template.generation']
+  return pod.metadata.labels?.['pod-template-generation'] === generation
+}
+
+/**
+ * Whether a StatefulSet would create this member from its previous template (Kubernetes:
+ * newVersionedStatefulSetPod).
+ */
+export const isBelowPartition = ({ spec = {}, status = {} }: Controller, pod: Pod): boolean => {
+  const { type, rollingUpdate } = spec.updateStrategy ?? {}
+  if (type !== 'RollingUpdate') return false
+
+  const count = rollingUpdate ? rollingUpdate.partition : status.currentReplicas
+  return getOrdinal(pod) < (spec.ordinals?.start ?? 0) + (count ?? 0)
+}
+
+/**
+ * Whether the replacement of a ready pod would have a template with which no pod is ready. Nothing
+ * then shows that it would work.
+ */
+export const returnsUnproven = (pod: Pod, { controller, pods }: Replicas): boolean => {
+  if (!controller) return false
+
+  const { kind, status = {} } = controller
+  const readyPods = pods.filter(isServing)
+
+  if (kind === 'StatefulSet') {
+    const next = isBelowPartition(controller, pod) ? status.currentRevision : status.updateRevision
+    return !readyPods.some((member) => getRevision(member) === next)
+  }
+
+  if (kind !== 'DaemonSet') return false
+
+  // After a rollback, pods are up to date although they have the number of an earlier generation.
+  const isUpToDate =
+    status.observedGeneration === controller.metadata.generation &&
+    status.updatedNumberScheduled === status.desiredNumberScheduled
+  return !isUpToDate && !readyPods.some((other) => hasCurrentTemplate(controller, other))
+}
+
+/** Whether a StatefulSet is going to replace one of its members by itself. */
+export const hasOutdatedMembers = ({ controller, pods }: Replicas): boolean => {
+  if (controller?.spec?.updateStrategy?.type !== 'RollingUpdate') return false
+  if (controller.status?.observedGeneration !== controller.metadata.generation) return true
+
+  const { ordinals, updateStrategy } = controller.spec
+  const firstUpdated = (ordinals?.start ?? 0) + (updateStrategy.rollingUpdate?.partition ?? 0)
+  return pods.some((pod) => getOrdinal(pod) >= firstUpdated && !hasCurrentTemplate(controller, pod))
+}
