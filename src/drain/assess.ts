@@ -196,7 +196,7 @@ const assessEvictions = (assessment: DrainAssessment, intent: Intent): void => {
       acceptLoss && (eviction.budget ? returnsToService(kind) : staysIfAccepted(eviction, kind))
 
     if (!eviction.budget) assessment.losses.push({ loses: 'replica', application, problem })
-    if (!eviction.budget && !stays) exempt.add(application)
+    if (!eviction.budget && !stays && (acceptLoss || isHere(eviction))) exempt.add(application)
     if (!isHere(eviction)) continue
 
     if (stays) assessment.kept.add(podName(eviction.pod))

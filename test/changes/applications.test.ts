@@ -29,26 +29,49 @@ beforeAll(async () => {
 })
 
 afterEach(async () => {
-  await kubectl('delete deployments,pdb,pods --all')
+  await kubectl('delete deployments,daemonsets,pdb,pods --all')
   await kubectl('uncordon w-1 w-2')
 })
 
+const create = (apiVersion: string, kind: string, objectName: string, spec: object) => {
+  const object = { apiVersion, kind, metadata: { name: objectName }, spec }
+  return kubectl(`create -f ${lab.write(objectName, JSON.stringify(object))}`)
+}
+
+const buildPodSelection = (app: string, container = {}, pod = {}) => {
+  const containers = [{ name: app, image, args: ['pause'], ...container }]
+  const spec = { terminationGracePeriodSeconds: 1, containers, ...pod }
+
+  return { selector: { matchLabels: { app } }, template: { metadata: { labels: { app } }, spec } }
+}
+
 const deploy = async (app: string, { on = 'w-1', replicas = 1, container = {}, pod = {} }) => {
   const otherNode = on === 'w-1' ? 'w-2' : 'w-1'
-  const containers = [{ name: app, image, args: ['pause'], ...container }]
-  const template = {
-    metadata: { labels: { app } },
-    spec: { terminationGracePeriodSeconds: 1, containers, ...pod },
-  }
-  const spec = { replicas, selector: { matchLabels: { app } }, template }
-  const deployment = { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: app }, spec }
 
   await kubectl(`cordon ${otherNode}`)
-  await kubectl(`create -f ${lab.write(app, JSON.stringify(deployment))}`)
+  await create('apps/v1', 'Deployment', app, {
+    replicas,
+    ...buildPodSelection(app, container, pod),
+  })
 
   const readPhases = () => kubectl(`get pods -l app=${app} -o jsonpath={..phase}`)
   await expect.poll(readPhases, { timeout: 60_000 }).toBe('Running '.repeat(replicas).trim())
   await kubectl(`uncordon ${otherNode}`)
+}
+
+/** The kubelet refuses a directory outside of the volume, which no dry run can foresee. */
+const setDirectory = (app: string, directory: string) =>
+  kubectl(`patch configmap ${app} -p ${JSON.stringify({ data: { directory } })}`)
+
+const deployWithDirectory = async (app: string) => {
+  const env = [{ name: 'DIR', valueFrom: { configMapKeyRef: { name: app, key: 'directory' } } }]
+  const volumeMounts = [{ name: 'work', mountPath: '/work', subPathExpr: '$(DIR)' }]
+
+  await kubectl(`create configmap ${app} --from-literal=directory=inside`)
+  await deploy(app, {
+    container: { env, volumeMounts },
+    pod: { volumes: [{ name: 'work', emptyDir: {} }] },
+  })
 }
 
 const expectNoCordon = async (): Promise<void> =>
@@ -97,29 +120,98 @@ it('moves a pod whose image the kubelet finds, and names its emptyDir', async ()
   expect(await kubectl('get events')).not.toMatch(/(Created|Started) +pod\/quorate-pull-test/)
 })
 
-it('fails a drain that preempts an application on another node', async () => {
+it('refuses a drain that would preempt an application on another node', async () => {
   const container = { ports: [{ containerPort: 80, hostPort: 8099 }] }
   await deploy('victim', { on: 'w-2', container })
   await kubectl('create priorityclass urgent --value=1000')
   await deploy('urgent', { container, pod: { priorityClassName: 'urgent' } })
+  const pods = await kubectl('get pods -o name')
 
-  expect(await expectExit(1, 'drain w-1')).toMatch(/Q4432.*default\/victim.*preempted/)
+  for (const command of ['drain w-1 --dry-run', 'drain w-1']) {
+    expect(await expectExit(1, command)).toMatch(/Q4307.*default\/victim.*default\/urgent/)
+  }
+  expect(await kubectl('get pods -o name')).toBe(pods)
   await expectNoCordon()
-  await kubectl('rollout status deployment/victim --timeout=60s')
+})
+
+it('undoes a restart whose pod cannot start, and otherwise moves the only replica by one', async () => {
+  await deployWithDirectory('shop')
+  await kubectl('create service clusterip shop --tcp=80')
+  const readState = () =>
+    Promise.all(
+      ['deployment shop -o jsonpath={.spec}', 'replicasets -o name'].map((query) =>
+        kubectl(`get ${query}`),
+      ),
+    )
+  const before = await readState()
+  const [pod] = (await kubectl('get pods -o name')).split('\n')
+
+  await setDirectory('shop', '../outside')
+  expect(await expectExit(0, 'drain w-1 --dry-run')).toMatch(
+    /default\/shop runs twice.*rejected or reverted/,
+  )
+  expect(await expectExit(1, 'drain w-1')).toMatch(/Q4421.*default\/shop.*on w-2.*undone/)
+  expect(await readState()).toEqual(before)
+  expect(await kubectl(`get ${pod} --no-headers`)).toMatch(/1\/1 +Running/)
+  await expectNoCordon()
+
+  await setDirectory('shop', 'inside')
+  await expectExit(0, 'drain w-1')
+  await expectExit(0, 'uncordon w-1')
+  expect(await kubectl('get pods -o jsonpath={..nodeName}')).toBe('w-2')
+  expect((await kubectl('get replicasets -o name')).trim().split('\n')).toHaveLength(1)
+})
+
+it('leaves pods that would not return as they are on a rebooting node', async () => {
+  const storage = { storageClassName: 'manual', accessModes: ['ReadWriteOnce'] }
+  const size = { storage: '1Gi' }
+  await create('v1', 'PersistentVolume', 'rows', {
+    ...storage,
+    capacity: size,
+    hostPath: { path: '/srv/rows', type: 'DirectoryOrCreate' },
+  })
+  await create('v1', 'PersistentVolumeClaim', 'rows', { ...storage, resources: { requests: size } })
+
+  // Without a longer toleration, Kubernetes would delete the pod as soon as the node is not ready.
+  const tolerations = ['not-ready', 'unreachable'].map((name) => ({
+    key: `node.kubernetes.io/${name}`,
+    operator: 'Exists',
+    effect: 'NoExecute',
+    tolerationSeconds: 0,
+  }))
+  await deploy('db', {
+    container: { volumeMounts: [{ name: 'rows', mountPath: '/data' }] },
+    pod: { tolerations, volumes: [{ name: 'rows', persistentVolumeClaim: { claimName: 'rows' } }] },
+  })
+
+  await create('apps/v1', 'DaemonSet', 'agent', {
+    ...buildPodSelection('agent'),
+    updateStrategy: { type: 'OnDelete' },
+  })
+  await kubectl('wait daemonset/agent --for=jsonpath={.status.numberReady}=2')
+  await kubectl('set image daemonset/agent agent=registry.invalid/agent:typo')
+
+  const readPods = () => kubectl('get pods -o jsonpath={..metadata.uid}{..tolerationSeconds}')
+  const before = await readPods()
+
+  expect(await expectExit(1, 'reboot w-1')).toMatch(/Q4305.*default\/db.*hostPath \/srv\/rows/)
+  expect(await expectExit(0, 'reboot w-1 --accept-loss')).toMatch(/default\/db is down until/)
+
+  expect(await readPods()).toBe(before)
+  await kubectl('wait pods --all --for=condition=Ready')
+  expect(await kubectl('get pods -o yaml')).not.toContain('quorate.dev/toleration-seconds')
 })
 
 it('fails a reboot, also in a second run, until the application works', async () => {
-  await kubectl('create configmap till --from-literal=key=1')
-  const env = [{ name: 'KEY', valueFrom: { configMapKeyRef: { name: 'till', key: 'key' } } }]
-  await deploy('till', { container: { env } })
-  await kubectl('patch configmap till -p {"data":{"key":null}}')
+  await deployWithDirectory('till')
+  await setDirectory('till', '../outside')
 
   for (let run = 0; run < 2; run++) {
-    expect(await expectExit(1, 'reboot w-1')).toMatch(/Q4432.*default\/till.*find key/)
+    expect(await expectExit(1, 'reboot w-1')).toMatch(/Q4432.*default\/till.*cannot create/)
   }
   await expectNoCordon()
 
-  await kubectl('patch configmap till -p {"data":{"key":"1"}}')
+  await setDirectory('till', 'inside')
   await expectExit(0, 'reboot w-1')
   expect(await kubectl('get nodes -o yaml')).not.toContain('quorate.dev/applications')
 })

@@ -104,7 +104,7 @@ describe('machines of a cluster in service', () => {
 
     const [otherNode = ''] = await listPodNodes()
     const result = await run(['machine', 'drain', otherNode, file])
-    expect([result.exit, result.err]).toEqual([1, expect.stringContaining('Q4085')])
+    expect([result.exit, result.err]).toEqual([1, expect.stringMatching(/Q4301.*default\/web/s)])
 
     await ok(['machine', 'uncordon', firstNode, file])
   })

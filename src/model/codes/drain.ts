@@ -68,7 +68,7 @@ PVC and remove the machine. A StatefulSet then creates a new PVC on another mach
     title: 'Nodes of another zone are drained',
     message: '{machine} is not drained, because {nodes} in zone {zone} already runs no new pods',
     remedy: 'complete the work there first: quorate machine uncordon {node}',
-    explain: `Only releases up to 0.3.0 report this. A drain now counts the ready pods of each
+    explain: `Only releases up to 0.3.0 report this. A drain counts the ready pods of each
 application, whatever the zones of the cordoned nodes (Q4306).`,
     exit: 1,
   },
