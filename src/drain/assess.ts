@@ -127,7 +127,10 @@ const assessPod = (pod: Pod, assessment: DrainAssessment, intent: Intent): void 
   else assessment.podsToEvict.push(pod)
 }
 
-/** A reboot leaves the pod of a DaemonSet in place if it would not return as it is. */
+/**
+ * A reboot leaves the pod of a DaemonSet in place if it would not return as it is. That includes
+ * the pod at which a rollout is stuck: without it, the rollout would continue on another node.
+ */
 const assessDaemonPod = (pod: Pod, assessment: DrainAssessment, { evidence }: Intent): void => {
   const blocker = findDaemonPodBlocker(pod, assessment.state, evidence)
   if (!blocker) return
@@ -277,7 +280,7 @@ export const assessWorkloads = (
     if (!restarts.has(getApplicationName(pod))) assessPod(pod, assessment, intent)
   }
 
-  const daemonPods = kind === 'reboot' ? pods.filter(isDeletedBeforeReboot).filter(isServing) : []
+  const daemonPods = kind === 'reboot' ? pods.filter(isDeletedBeforeReboot) : []
   for (const pod of daemonPods) assessDaemonPod(pod, assessment, intent)
 
   assessEvictions(assessment, intent)

@@ -61,17 +61,18 @@ export const countUndisturbed = (replicas: Replicas): number => {
   return countDesiredPods(replicas) - Math.max(1, maxUnavailable ?? 1)
 }
 
+/** A StatefulSet that is updating its members would stop one beside the evicted one. */
+const findUpdateWait = (replicas: Replicas): EvictionWait | undefined => {
+  const candidates = listUnreadyPods(replicas)
+  const progresses = hasOutdatedMembers(replicas) && candidates.every(isProgressing)
+
+  return progresses ? { cause: 'rollout', missing: candidates.length, candidates } : undefined
+}
+
 /** Why a StatefulSet would not bring this member back as it is. */
 const findMemberWait = (pod: Pod, replicas: Replicas): EvictionWait | undefined => {
-  const unreadyPods = listUnreadyPods(replicas)
-  const willUpdate = hasOutdatedMembers(replicas)
-
-  if (willUpdate && unreadyPods.every(isProgressing)) {
-    return { cause: 'rollout', missing: unreadyPods.length, candidates: unreadyPods }
-  }
-
   if (returnsUnproven(pod, replicas)) {
-    const candidates = willUpdate ? unreadyPods : []
+    const candidates = hasOutdatedMembers(replicas) ? listUnreadyPods(replicas) : []
     return { cause: 'revision', missing: Math.max(1, candidates.length), candidates }
   }
 
@@ -108,7 +109,8 @@ export const findEvictionWait = (
   unreplaced: Unreplaced,
   hasBudget: boolean,
 ): EvictionWait | undefined => {
-  if (!isServing(pod) || !isLongRunning(pod)) return undefined
+  const updateWait = isStatefulSet(replicas) ? findUpdateWait(replicas) : undefined
+  if (updateWait || !isServing(pod) || !isLongRunning(pod)) return updateWait
 
   const desired = countDesiredPods(replicas)
   const others = replicas.pods.filter((other) => other !== pod && isAvailable(other, replicas))

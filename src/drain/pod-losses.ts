@@ -45,7 +45,7 @@ export const findRecreationLoss = (pod: Pod, evidence: EvidenceMap): Loss | unde
   return { loses: 'replica', application, problem: cause }
 }
 
-/** Why the ready pod of a DaemonSet would not return as it is. */
+/** Why the pod of a DaemonSet would not return as it is. */
 export const findDaemonPodBlocker = (
   pod: Pod,
   state: DrainState,

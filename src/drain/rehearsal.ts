@@ -39,7 +39,10 @@ export const asReady = (pod: Pod): Pod => ({
   status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
 })
 
-const asPending = (pod: Pod): Pod => ({ ...pod, status: { phase: 'Pending' } })
+const asUnschedulable = ({ spec: { nodeName: _, ...spec } = {}, ...pod }: Pod): Pod => {
+  const conditions = [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }]
+  return { ...pod, spec, status: { phase: 'Pending', conditions } }
+}
 
 export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Rehearsal => {
   const { podsToEvict, stoppedPods, unplaced, exempt, findUnreplaced, isHopeless } = input
@@ -93,7 +96,7 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
     if (isServing(pod)) settledApplications.add(getApplicationName(pod))
     else if (reason === undefined) return
 
-    const successor = reason === undefined ? asReady(pod) : asPending(pod)
+    const successor = reason === undefined ? asReady(pod) : asUnschedulable(pod)
     successors.set(pod, successor)
     if (reason === undefined) return
 
@@ -105,6 +108,13 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
   }
 
   for (const pod of podsToEvict) {
+    // Where the pods are after a rollout is unknown. The drain is assessed again by then.
+    const application = getApplicationName(pod)
+    const earlierWait = rehearsal.delayed.find(
+      (wait) => getApplicationName(wait.pod) === application,
+    )
+    if (earlierWait?.cause === 'rollout') continue
+
     // An earlier wait may have assumed that this pod is ready.
     successors.delete(pod)
 
@@ -114,14 +124,8 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
       continue
     }
 
-    if (blocked) {
-      const application = getApplicationName(pod)
-      const isNew = !rehearsal.delayed.some(
-        (other) => getApplicationName(other.pod) === application,
-      )
-      if (isNew) rehearsal.delayed.push(blocked)
-      endWait(blocked)
-    }
+    if (blocked && !earlierWait) rehearsal.delayed.push(blocked)
+    if (blocked) endWait(blocked)
 
     evict(pod)
   }

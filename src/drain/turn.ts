@@ -99,7 +99,8 @@ const findPodWithStartingReplica = (
 /** A pod whose eviction would wait for something that happens without this command. */
 const findDelayedPod = ({ delayed }: DrainAssessment, ledger: EvictionLedger): Pod | undefined =>
   delayed.find((eviction) => {
-    const { pod, budget, failures } = eviction
+    const { pod, cause, budget, failures } = eviction
+    if (cause === 'rollout') return true
     if (ledger.isMoving(getApplicationName(pod))) return false
     if (budget && isOperatorManaged(pod, budget)) return false
 
@@ -150,7 +151,12 @@ export const waitForTurn = async (
     const subject = describeWait(pod, eviction?.cause ?? 'last-replica')
     const limitMs =
       getDeclaredStartMs(pod) + (acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs)
-    return keepWaitingFor(subject, limitMs, eviction && describeBlockedEviction(eviction))
+    const description = eviction && describeBlockedEviction(eviction)
+
+    const hasProgressed = eviction?.cause === 'rollout' && description !== details
+    if (hasProgressed) currentWait.sinceMs = clock.nowMs()
+
+    return keepWaitingFor(subject, limitMs, description)
   }
 
   const attempt = async (): Promise<true | undefined> => {

@@ -227,8 +227,8 @@ describe('a member of a StatefulSet with a changed template', () => {
     expect(assessMembers(stuck, partitioned)).toMatchObject({ codes: [], waits: [] })
   })
 
-  it('waits for a rollout that progresses', () => {
-    expect(assessMembers(['w-1', 'w-2', 'w-3 starting new'])).toMatchObject({
+  it.each(['w-3', 'w-1'])('waits for a rollout that progresses on %s', (node) => {
+    expect(assessMembers(['w-1', 'w-2', `${node} starting new`])).toMatchObject({
       codes: [],
       waits: ['rollout'],
     })
@@ -332,6 +332,7 @@ it('a reboot leaves the pod of a DaemonSet with an unproven template, and only i
   }
 
   expect(assessAgent(['w-1', 'w-2'])).toMatchObject({ codes: [], kept: ['shop/app-0'] })
+  expect(assessAgent(['w-1 crashing', 'w-2']).kept).toEqual(['shop/app-0'])
   expect(assessAgent(['w-1']).codes).toEqual(['Q4421'])
   expect(assess(application('DaemonSet', ['w-1']))).toMatchObject({
     codes: [],
