@@ -5,8 +5,10 @@ import { mapWithConcurrency } from '../../base/concurrency.js'
 import { describeError } from '../../base/describe-error.js'
 import { groupBy } from '../../base/group-by.js'
 import { until } from '../../base/until.js'
+import { whileWaiting } from '../../base/waiting.js'
 import {
   getApplicationName,
+  getGracePeriodMs,
   isPodTerminating,
   type Pod,
   podName,
@@ -23,6 +25,7 @@ import {
   undoRestart,
 } from '../../drain/rolling-restart.js'
 import { optOutAnnotation } from '../../drain/second-copy.js'
+import { baseStartMs } from '../../drain/start-time.js'
 import { type PodFailure, trackStuckPods } from '../../drain/stuck-pods.js'
 import { readWorkloadFailures } from '../../observe/pod-failures.js'
 import type { StepContext } from '../context.js'
@@ -86,7 +89,9 @@ const waitForReplacement = (
   const { signal, clock = realClock } = ctx
   const findStuck = trackStuckPods(clock)
   const seenPhases = new Set<string>()
-  let progressMs = clock.nowMs()
+  const startedMs = clock.nowMs()
+  let progressMs = startedMs
+  let limitMs = baseStartMs
   let nextDiagnosisMs = progressMs + diagnosisIntervalMs
   let failures: PodFailure[] = []
 
@@ -101,7 +106,7 @@ const waitForReplacement = (
     seenPhases.add(phases)
 
     const minReadyMs = (deployment.spec?.minReadySeconds ?? 0) * 1000
-    const limitMs = getTimeLimitMs({ workload: deployment, failures }) + minReadyMs
+    limitMs = getTimeLimitMs({ workload: deployment, failures }) + minReadyMs
     return findStuck(failures).length > 0 || clock.nowMs() - progressMs > limitMs
   }
 
@@ -124,10 +129,21 @@ const waitForReplacement = (
     return `the new pod of ${getApplicationName(pod)} to become ready${details}`
   }
 
-  return until<RestartOutcome>(
-    { waitsFor, everyMs: intervalMs, withinMs: deadlineMs - clock.nowMs(), signal, clock },
-    () => queryApiServer(ctx, inspect),
-    () => ({ state: 'timed-out', reason: waitsFor() }),
+  const retryOptions = {
+    waitsFor: null,
+    everyMs: intervalMs,
+    withinMs: deadlineMs - startedMs,
+    signal,
+    clock,
+  }
+  const withinMs = (): number => Math.min(progressMs + limitMs, deadlineMs) - startedMs
+
+  return whileWaiting({ waitsFor, withinMs }, () =>
+    until<RestartOutcome>(
+      retryOptions,
+      () => queryApiServer(ctx, inspect),
+      () => ({ state: 'timed-out', reason: waitsFor() }),
+    ),
   )
 }
 
@@ -197,7 +213,7 @@ const restart = async (
 /** A terminating pod still uses its share of a quota. */
 const waitUntilGone = async (ctx: Context, pod: Pod, deadlineMs: number): Promise<void> => {
   const { signal, clock = realClock } = ctx
-  const graceMs = (pod.spec?.terminationGracePeriodSeconds ?? 0) * 1000
+  const graceMs = getGracePeriodMs(pod)
   const withinMs = Math.min(graceMs + cleanUpTimeoutMs, deadlineMs - clock.nowMs())
 
   const isGone = async (): Promise<true | undefined> =>
