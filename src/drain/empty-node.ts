@@ -72,7 +72,7 @@ export interface EvictionReports {
 export class NodeEvictor {
   /** By UID, because a StatefulSet reuses pod names. */
   readonly #movedPods = new Map<Uid, Pod>()
-  readonly #initialUids: ReadonlySet<Uid>
+  readonly #initialUids: Set<Uid>
   readonly #reviewWaits: WaitReviewer
   #review = noWaits
   #total = 0
@@ -90,8 +90,11 @@ export class NodeEvictor {
   }
 
   /** Counts a pod that a rolling restart has replaced. */
-  addMovedPod(pod: Pod): void {
-    if (getNodeName(pod) === this.node) this.#movedPods.set(getUid(pod), pod)
+  addRestartedPod(pod: Pod): void {
+    if (getNodeName(pod) !== this.node) return
+
+    this.#initialUids.add(getUid(pod))
+    this.#movedPods.set(getUid(pod), pod)
   }
 
   /**

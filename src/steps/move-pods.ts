@@ -103,29 +103,28 @@ const restartSingleReplicas = async (
   return [...outcomes.keys()].filter((pod) => outcomes.get(pod)?.state === 'moved')
 }
 
+const createEvictor = (drain: Drain, step: string, { pods }: DrainAssessment): NodeEvictor => {
+  const { ctx, node, options } = drain
+  const onProgress = reportPods(ctx.emit, step, node)
+
+  const onAcceptedLoss = (eviction: BlockedEviction): void => {
+    const subject = describeBlockedEviction(eviction)
+    note(drain, 'warning', `losses are accepted, so not waiting for ${subject}`)
+  }
+
+  return new NodeEvictor(ctx, node, { ...options, onProgress, onAcceptedLoss }, pods)
+}
+
 /**
  * Moves the pods off a cordoned node: first what can fail without harm, then the evictions. After
  * each wait, the cluster may be another one, so the drain is assessed again.
  */
-const emptyNode = async (
-  drain: Drain,
-  step: string,
-  first: DrainAssessment,
-): Promise<DrainResult> => {
+const emptyNode = async (drain: Drain, step: string): Promise<DrainResult> => {
   const { ctx, node, options, deadlineMs } = drain
   const startedMs = (ctx.clock ?? realClock).nowMs()
   const announce = createAnnouncer(drain)
-
-  const onProgress = reportPods(ctx.emit, step, node)
-  const onAcceptedLoss = (eviction: BlockedEviction): void =>
-    note(
-      drain,
-      'warning',
-      `losses are accepted, so not waiting for ${describeBlockedEviction(eviction)}`,
-    )
-  const evictor = new NodeEvictor(ctx, node, { ...options, onProgress, onAcceptedLoss }, first.pods)
-
   const restartedPods: Pod[] = []
+  let evictor: NodeEvictor | undefined
 
   for (;;) {
     const assessment = await requireSafeDrain(drain)
@@ -141,7 +140,9 @@ const emptyNode = async (
       continue
     }
 
-    for (const pod of restartedPods) evictor.addMovedPod(pod)
+    evictor ??= createEvictor(drain, step, assessment)
+    for (const pod of restartedPods) evictor.addRestartedPod(pod)
+
     const result = await evictor.run(assessment, deadlineMs)
     if (result === 'outdated') continue
 
@@ -195,13 +196,13 @@ export const movePods = async (
     await waitForTurn(ctx, node, options, deadlineMs, (subject) =>
       note(drain, 'info', `waits for ${subject}, so that no application stops`),
     )
-    const assessment = await requireSafeDrain(drain)
+    await requireSafeDrain(drain)
 
     // The baseline of an upgrade is part of its smoke test.
     if (kind !== 'upgrade') await recordApplications(ctx, node)
 
     isOwnCordon = await cordon(ctx, node, cordonReasons[kind])
-    result = await emptyNode(drain, step, assessment)
+    result = await emptyNode(drain, step)
 
     if (!returnsToService(kind) && result.held.length === 0) {
       await requireApplications(ctx, node, {
