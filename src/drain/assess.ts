@@ -42,6 +42,7 @@ import {
   findDaemonPodBlocker,
   findRecreationLoss,
   isOnlyReadyPod,
+  isUpdatedByReboot,
   listVictims,
   type Victim,
 } from './pod-losses.js'
@@ -136,7 +137,7 @@ const assessDaemonPod = (pod: Pod, assessment: DrainAssessment, { evidence }: In
   if (!blocker) return
 
   assessment.kept.add(podName(pod))
-  if (isOnlyReadyPod(pod, assessment.state)) {
+  if (isOnlyReadyPod(pod, assessment.state) || isUpdatedByReboot(pod, assessment.state)) {
     assessment.losses.push(buildRecreationLoss(pod, blocker))
   }
 }

@@ -5,7 +5,7 @@
 import { isLongRunning, isPodTerminating, isServing, type Pod } from '../client/kubernetes-pod.js'
 import { countDesiredPods, type Replicas, resolveMaxUnavailable } from './controllers.js'
 import { isProgressing } from './overdue.js'
-import { getOrdinal, hasOutdatedMembers, returnsUnproven } from './revisions.js'
+import { getOrdinal, isUpdatingMembers, returnsUnproven } from './revisions.js'
 import { getUnreadySinceMs } from './start-time.js'
 
 /**
@@ -64,7 +64,7 @@ export const countUndisturbed = (replicas: Replicas): number => {
 /** A StatefulSet that is updating its members would stop one beside the evicted one. */
 const findUpdateWait = (replicas: Replicas): EvictionWait | undefined => {
   const candidates = listUnreadyPods(replicas)
-  const progresses = hasOutdatedMembers(replicas) && candidates.every(isProgressing)
+  const progresses = isUpdatingMembers(replicas) && candidates.every(isProgressing)
 
   return progresses ? { cause: 'rollout', missing: candidates.length, candidates } : undefined
 }
@@ -72,7 +72,7 @@ const findUpdateWait = (replicas: Replicas): EvictionWait | undefined => {
 /** Why a StatefulSet would not bring this member back as it is. */
 const findMemberWait = (pod: Pod, replicas: Replicas): EvictionWait | undefined => {
   if (returnsUnproven(pod, replicas)) {
-    const candidates = hasOutdatedMembers(replicas) ? listUnreadyPods(replicas) : []
+    const candidates = isUpdatingMembers(replicas) ? listUnreadyPods(replicas) : []
     return { cause: 'revision', missing: Math.max(1, candidates.length), candidates }
   }
 

@@ -62,6 +62,17 @@ export const findDaemonPodBlocker = (
 export const isOnlyReadyPod = (pod: Pod, state: DrainState): boolean =>
   isServing(pod) && getReplicas(state, pod).pods.filter(isServing).length === 1
 
+/**
+ * Whether leaving the pod of a DaemonSet in place does not save it. A rolling update replaces an
+ * outdated pod as soon as it is not ready, as after a reboot, whatever its maxUnavailable.
+ */
+export const isUpdatedByReboot = (pod: Pod, state: DrainState): boolean => {
+  const replicas = getReplicas(state, pod)
+  const isRolling = replicas.controller?.spec?.updateStrategy?.type === 'RollingUpdate'
+
+  return isRolling && isServing(pod) && returnsUnproven(pod, replicas)
+}
+
 /** An application whose ready pods make room for a pod of the drained node. */
 export interface Victim {
   application: string

@@ -56,12 +56,16 @@ export const returnsUnproven = (pod: Pod, { controller, pods }: Replicas): boole
   return !isUpToDate && !readyPods.some((other) => hasCurrentTemplate(controller, other))
 }
 
-/** Whether a StatefulSet is going to replace one of its members by itself. */
-export const hasOutdatedMembers = ({ controller, pods }: Replicas): boolean => {
+/** Whether a StatefulSet has yet to finish replacing its members by itself. */
+export const isUpdatingMembers = ({ controller, pods }: Replicas): boolean => {
   if (controller?.spec?.updateStrategy?.type !== 'RollingUpdate') return false
   if (controller.status?.observedGeneration !== controller.metadata.generation) return true
 
+  const { currentRevision, updateRevision } = controller.status ?? {}
   const { ordinals, updateStrategy } = controller.spec
-  const firstUpdated = (ordinals?.start ?? 0) + (updateStrategy.rollingUpdate?.partition ?? 0)
+  const partition = updateStrategy.rollingUpdate?.partition ?? 0
+  if (partition === 0 && currentRevision !== updateRevision) return true
+
+  const firstUpdated = (ordinals?.start ?? 0) + partition
   return pods.some((pod) => getOrdinal(pod) >= firstUpdated && !hasCurrentTemplate(controller, pod))
 }

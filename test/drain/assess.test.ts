@@ -324,15 +324,18 @@ describe('a pod that fits only by preemption', () => {
   })
 })
 
-it('a reboot leaves the pod of a DaemonSet with an unproven template, and only its sole pod is a loss', () => {
-  const assessAgent = (places: string[]) => {
+it('a reboot leaves the pod of a DaemonSet with an unproven template, unless that cannot save it', () => {
+  const assessAgent = (places: string[], type = 'OnDelete') => {
+    const spec = { updateStrategy: { type } }
     const metadata = { annotations: { 'deprecated.daemonset.template.generation': '2' } }
     const status = { updatedNumberScheduled: 0, desiredNumberScheduled: places.length }
-    return assess(application('DaemonSet', places, { metadata, status }))
+    return assess(application('DaemonSet', places, { metadata, spec, status }))
   }
 
   expect(assessAgent(['w-1', 'w-2'])).toMatchObject({ codes: [], kept: ['shop/app-0'] })
   expect(assessAgent(['w-1 crashing', 'w-2']).kept).toEqual(['shop/app-0'])
+  expect(assessAgent(['w-1', 'w-2'], 'RollingUpdate').codes).toEqual(['Q4421'])
+  expect(assessAgent(['w-1 crashing', 'w-2'], 'RollingUpdate').codes).toEqual([])
   expect(assessAgent(['w-1']).codes).toEqual(['Q4421'])
   expect(assess(application('DaemonSet', ['w-1']))).toMatchObject({
     codes: [],

@@ -101,6 +101,8 @@ takes it down.
 
 A StatefulSet creates a member from its latest template, even if the rollout of that template is
 stuck. With the default podManagementPolicy, it creates one only while all earlier ones are ready.
+A DaemonSet whose rollout is stuck replaces the working pod of a node that reboots. To return to the
+previous template: kubectl -n NAMESPACE rollout undo KIND/NAME
 
 If the replacement of a single replica starts first and does not become ready, quorate undoes the
 restart, and the old pod keeps serving. If the application cannot run twice, for example because it
