@@ -63,6 +63,7 @@ export default defineConfig({
       // Four files at a time: most of the time they wait for a fault to be detected or for a lease
       // to expire.
       project('real', 8 * minute, { ...compiled, maxWorkers: 4, sequence: { groupOrder: 1 } }),
+      project('drains', 8 * minute),
       // They download from Debian's archive, whose content changes.
       project('debian', 15 * minute, compiled),
       project('s3', 4 * minute, compiled),

@@ -22,6 +22,7 @@ export const projectOf = (file) => {
   if (directory === 'package') return directory
   if (/^test\/backup\/bucket(-rules)?\.real\.test\.ts$/.test(file)) return 's3'
   if (/^test\/real\/(suites|pacemaker-files|without-root)\.test\.ts$/.test(file)) return 'debian'
+  if (file === 'test/drain/generated.real.test.ts') return 'drains'
   if (directory === 'real' || file.endsWith('.real.test.ts')) return 'real'
   if (file.endsWith('.system.timed.test.ts')) return 'system-timed'
   if (file.endsWith('.system.test.ts')) return 'system'

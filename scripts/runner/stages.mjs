@@ -99,6 +99,7 @@ export const stages = [
   { name: 'package', owns: inProjects('package'), minutes: 20, needs: ['tools'] },
   { name: 'bundle', command: prepareCommand('bundle'), minutes: 60, needs: ['build'] },
   { name: 'real', owns: inProjects('real'), minutes: 20, needs: ['tools', 'bundle'] },
+  { name: 'drains', owns: inProjects('drains'), minutes: 30, needs: ['bundle'], alone: true },
   {
     name: 'debian',
     owns: inProjects('debian'),
@@ -192,6 +193,6 @@ export const sets = {
   e2e,
   // What .ci/run adds to `npm test`.
   ci: [...integration, ...e2e, 'in-use', 'test/changes/unpinned-versions.test.ts'],
-  all: [...basic, ...integration, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
+  all: [...basic, ...integration, 'drains', 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
   long: ['vm', 'vm-drill', 'whole-drill', 'years', 'operators', 'known-problems', 's3'],
 }

@@ -49,6 +49,7 @@ import {
 import { corednsName, getNodeName, isMovable } from './pods.js'
 import { rehearseEvictions } from './rehearsal.js'
 import { chooseRestarts, type RestartChoice } from './restart-candidates.js'
+import { returnsWithOtherImages } from './revisions.js'
 import type { PodFailure } from './stuck-pods.js'
 
 export interface DrainAssessment {
@@ -71,7 +72,8 @@ export interface DrainAssessment {
   delayed: BlockedEviction[]
   destinations: Destinations
   victims: Victim[]
-  lastReplicas: MovingReplica[]
+  /** The pods whose replacement must find its images on the other nodes. */
+  imageNeeds: MovingReplica[]
 }
 
 /** What the command knows in addition to the objects of the cluster. */
@@ -256,7 +258,7 @@ export const assessWorkloads = (
     delayed: [],
     destinations,
     victims: [],
-    lastReplicas: [],
+    imageNeeds: [],
   }
 
   // Kubernetes deletes the pods of an unreachable node in any case. Only their data is at stake.
@@ -288,14 +290,16 @@ export const assessWorkloads = (
 
   const { podsToEvict } = assessment
   const preemptions = destinations.preemptions.filter(({ pod }) => podsToEvict.includes(pod))
-  const victims = listVictims(state, preemptions)
+  const victims = listVictims(state, preemptions, leaving)
   const losses = [...assessment.losses, ...victims.flatMap(({ loss }) => loss ?? [])]
 
   return {
     ...assessment,
     losses: selectLosses(losses, intent),
     victims,
-    lastReplicas: listMovingReplicas(state, leaving, [...podsToEvict, ...restarts.values()]),
+    imageNeeds: listMovingReplicas(state, leaving, [...podsToEvict, ...restarts.values()], (pod) =>
+      returnsWithOtherImages(pod, getReplicas(state, pod)),
+    ),
   }
 }
 

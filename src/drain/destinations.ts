@@ -1,6 +1,7 @@
 // Predicts where the pods of drained nodes find room. `leaving` names the nodes that are drained,
 // `staying` those that the cluster will have.
 
+import { groupBy } from '../base/group-by.js'
 import { cordonTaint, hasRegistered, type Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
 import {
@@ -88,23 +89,28 @@ const groupLastReplicas = (
   return podsByApplication
 }
 
-/** A pod of an application whose ready replicas all move, and the nodes that it may move to. */
+/** A pod, and the nodes that it may move to. */
 export interface MovingReplica {
   pod: Pod
   nodes: Node[]
 }
 
+/** One pod of each application whose ready replicas all move, or for which `isAtRisk` holds. */
 export const listMovingReplicas = (
   state: SchedulingState,
   leaving: readonly string[],
-  podsToEvict: readonly Pod[],
+  movingPods: readonly Pod[],
+  isAtRisk: (pod: Pod) => boolean,
 ): MovingReplica[] => {
   const placement = new Placement(state, leaving)
-  const moves = (pod: Pod): boolean =>
-    isReady(pod) && isLongRunning(pod) && podsToEvict.includes(pod)
+  const lastReplicas = groupLastReplicas(state, leaving)
 
-  return [...groupLastReplicas(state, leaving).values()]
-    .flatMap((pods) => pods.find(moves) ?? [])
+  const pods = movingPods
+    .filter((pod) => isReady(pod) && isLongRunning(pod))
+    .filter((pod) => lastReplicas.has(getApplicationName(pod)) || isAtRisk(pod))
+
+  return [...groupBy(pods, getApplicationName).values()]
+    .flatMap((replicas) => replicas.slice(0, 1))
     .map((pod) => ({ pod, nodes: placement.listNodes(pod) }))
 }
 
@@ -144,6 +150,12 @@ export const predictDestinations = (
     unplaced.set(pod, describeStranding(pod, placement))
     isFull ||= placement.lacksOnlyRoom(pod)
     return false
+  }
+
+  // The room of a terminating member is not free: its StatefulSet is about to create it again.
+  for (const pod of state.pods.filter(isPodTerminating)) {
+    const isReturning = getControllerRef(pod)?.kind === 'StatefulSet'
+    if (isReturning && placement.findNodeWithRoom(pod) !== undefined) placement.place(pod)
   }
 
   const stranded: StrandedApplication[] = []

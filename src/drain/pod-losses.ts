@@ -85,7 +85,12 @@ export interface Victim {
 const isMissed = (pod: Pod): boolean =>
   isServing(pod) && isLongRunning(pod) && getPriority(pod) >= 0
 
-export const listVictims = (state: DrainState, preemptions: readonly Preemption[]): Victim[] => {
+/** The pods on the `leaving` nodes do not count as ready, because they may be moving just then. */
+export const listVictims = (
+  state: DrainState,
+  preemptions: readonly Preemption[],
+  leaving: readonly string[],
+): Victim[] => {
   const entries = preemptions.flatMap(({ victims, ...preemption }) =>
     victims.filter(isMissed).map((victim) => ({ victim, ...preemption })),
   )
@@ -96,7 +101,9 @@ export const listVictims = (state: DrainState, preemptions: readonly Preemption[
 
     const pods = [first, ...others].map(({ victim }) => victim)
     const replicas = getReplicas(state, first.victim)
-    const ready = replicas.pods.filter(isServing).length - pods.length
+    const isSpared = (pod: Pod): boolean =>
+      !pods.includes(pod) && !leaving.includes(getNodeName(pod))
+    const ready = replicas.pods.filter(isServing).filter(isSpared).length
     if (ready >= Math.max(1, countEssentialPods(replicas))) {
       return { application, pods, loss: undefined }
     }

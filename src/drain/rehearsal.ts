@@ -5,11 +5,12 @@ import { getOrCreate } from '../base/get-or-create.js'
 import { getApplicationName, isServing, type Pod, podName } from '../client/kubernetes-pod.js'
 import { type BlockedEviction, findBlockedEviction } from './blocked-evictions.js'
 import { type Budget, findPodBudgets, isOperatorManaged } from './budgets.js'
-import type { Replicas } from './controllers.js'
+import type { Controller, Replicas } from './controllers.js'
 import { type DrainState, getReplicas } from './drain-state.js'
 import type { Unreplaced } from './eviction-rules.js'
 import { asTerminating } from './ledger.js'
 import { getNodeName } from './pods.js'
+import { asRolledOut, asUpdated } from './revisions.js'
 import { diagnosePod, type PodFailure } from './stuck-pods.js'
 
 export interface RehearsalInput {
@@ -53,11 +54,14 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
   const getSuccessor = (pod: Pod): Pod => successors.get(pod) ?? pod
   const predictedFailures = new Map<Pod, PodFailure>()
   const podsByBudget = new Map<Budget, Pod[]>()
+  const updatedControllers = new Map<string, Controller>()
   const settledApplications = new Set<string>()
 
   const getCurrentReplicas = (pod: Pod): Replicas => {
     const replicas = getReplicas(state, pod)
-    return { ...replicas, pods: replicas.pods.map(getSuccessor) }
+    const controller = updatedControllers.get(replicas.application) ?? replicas.controller
+
+    return { ...replicas, controller, pods: replicas.pods.map(getSuccessor) }
   }
 
   const findBlocked = (pod: Pod): BlockedEviction | undefined => {
@@ -73,7 +77,7 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
       return isOperatorManaged(pod, budget) ? peers : peers.map(getSuccessor)
     }
 
-    return findBlockedEviction(pod, {
+    const blocked = findBlockedEviction(getSuccessor(pod), {
       replicas,
       unreplaced: settledApplications.has(application)
         ? nothingUnreplaced
@@ -83,6 +87,8 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
       listBudgetPods,
       diagnose: (other) => predictedFailures.get(other) ?? diagnosePod(other, state),
     })
+
+    return blocked && { ...blocked, pod }
   }
 
   /** Assumes that just enough of the pods become ready. */
@@ -93,10 +99,11 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
 
   const evict = (pod: Pod): void => {
     const reason = unplaced.get(pod)
-    if (isServing(pod)) settledApplications.add(getApplicationName(pod))
+    if (isServing(getSuccessor(pod))) settledApplications.add(getApplicationName(pod))
     else if (reason === undefined) return
 
-    const successor = reason === undefined ? asReady(pod) : asUnschedulable(pod)
+    const successor =
+      reason === undefined ? asReady(getSuccessor(pod)) : asUnschedulable(getSuccessor(pod))
     successors.set(pod, successor)
     if (reason === undefined) return
 
@@ -107,25 +114,43 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
     })
   }
 
+  /** Assumes that the rollout of a StatefulSet ends, with every member on its present node. */
+  const endRollout = (pod: Pod): void => {
+    const { application, controller, pods } = getReplicas(state, pod)
+    if (controller?.kind !== 'StatefulSet') return
+
+    updatedControllers.set(application, asRolledOut(controller))
+    for (const member of pods) successors.set(member, asUpdated(asReady(member), controller))
+  }
+
   for (const pod of podsToEvict) {
-    // Where the pods are after a rollout is unknown. The drain is assessed again by then.
     const application = getApplicationName(pod)
-    const earlierWait = rehearsal.delayed.find(
-      (wait) => getApplicationName(wait.pod) === application,
-    )
-    if (earlierWait?.cause === 'rollout') continue
+    const delay = (eviction: BlockedEviction): void => {
+      const isKnown = rehearsal.delayed.some(
+        (other) => getApplicationName(other.pod) === application,
+      )
+      if (!isKnown) rehearsal.delayed.push(eviction)
+    }
 
     // An earlier wait may have assumed that this pod is ready.
-    successors.delete(pod)
+    if (!updatedControllers.has(application)) successors.delete(pod)
 
-    const blocked = findBlocked(pod)
+    let blocked = findBlocked(pod)
+    if (blocked?.cause === 'rollout') {
+      delay(blocked)
+      endRollout(pod)
+      blocked = findBlocked(pod)
+    }
+
     if (blocked && isHopeless(blocked)) {
       rehearsal.hopeless.push(blocked)
       continue
     }
 
-    if (blocked && !earlierWait) rehearsal.delayed.push(blocked)
-    if (blocked) endWait(blocked)
+    if (blocked) {
+      delay(blocked)
+      endWait(blocked)
+    }
 
     evict(pod)
   }

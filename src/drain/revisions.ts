@@ -1,11 +1,12 @@
-// A StatefulSet or DaemonSet can replace a pod with one of another template. A ReplicaSet cannot.
+// Finds the pods that their controller would replace with one of another template.
 
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { isServing, type Pod } from '../client/kubernetes-pod.js'
+import { isServing, listContainers, type Pod } from '../client/kubernetes-pod.js'
 import type { Controller, Replicas } from './controllers.js'
 
-const getRevision = ({ metadata }: Pod): string | undefined =>
-  metadata.labels?.['controller-revision-hash']
+const revisionLabel = 'controller-revision-hash'
+
+const getRevision = ({ metadata }: Pod): string | undefined => metadata.labels?.[revisionLabel]
 
 /** The number at the end of the name of a StatefulSet's pod. */
 export const getOrdinal = ({ metadata }: Pod): number => Number(/\d+$/.exec(metadata.name)?.[0])
@@ -68,4 +69,35 @@ export const isUpdatingMembers = ({ controller, pods }: Replicas): boolean => {
 
   const firstUpdated = (ordinals?.start ?? 0) + partition
   return pods.some((pod) => getOrdinal(pod) >= firstUpdated && !hasCurrentTemplate(controller, pod))
+}
+
+/**
+ * A ReplicaSet without a Deployment does not roll out a changed template, and keeps no revisions.
+ * The images can also differ because an admission webhook has rewritten those of the pod.
+ */
+export const returnsWithOtherImages = (pod: Pod, { controller }: Replicas): boolean => {
+  const template = controller?.kind === 'ReplicaSet' ? controller.spec?.template : undefined
+  const images = listContainers(pod).map(({ image }) => image)
+
+  return (
+    template !== undefined && listContainers(template).some(({ image }) => !images.includes(image))
+  )
+}
+
+/** A StatefulSet as it is when its rollout has ended. */
+export const asRolledOut = (controller: Controller): Controller => {
+  const { metadata, status = {} } = controller
+  const { updateRevision = '' } = status
+  const observedGeneration = Number(metadata.generation)
+
+  return {
+    ...controller,
+    status: { ...status, observedGeneration, currentRevision: updateRevision },
+  }
+}
+
+/** A member with the latest revision of its StatefulSet. */
+export const asUpdated = (pod: Pod, { status }: Controller): Pod => {
+  const labels = { ...pod.metadata.labels, [revisionLabel]: status?.updateRevision ?? '' }
+  return { ...pod, metadata: { ...pod.metadata, labels } }
 }

@@ -28,8 +28,6 @@ import { waitForJobs } from './applications/wait-for-jobs.js'
 import type { StepContext } from './context.js'
 import { listDiscardNotes } from './preview-drain.js'
 
-export { previewDrain } from './preview-drain.js'
-
 /** A new pod can land on the node before the scheduler has seen the cordon, but not for ever. */
 const maxRestarts = 3
 

@@ -175,6 +175,15 @@ describe('several replicas', () => {
     })
   })
 
+  it('do not count on the room of a member that is being replaced', () => {
+    const member = application('StatefulSet', ['w-2'], { name: 'db', pod: requesting('2') })
+    member.pods[0].metadata.deletionTimestamp = new Date().toISOString()
+
+    expect(assess([filling('app', 'w-1'), member, filling('other', 'w-3')]).codes).toEqual([
+      'Q4301',
+    ])
+  })
+
   describe('on local volumes', () => {
     const assessMembers = (places: string[], objects = {}, intent = {}) => {
       const members = application('StatefulSet', places, { pod: (i) => claiming(`data-${i}`) })
@@ -232,6 +241,14 @@ describe('a member of a StatefulSet with a changed template', () => {
       codes: [],
       waits: ['rollout'],
     })
+  })
+
+  it('is refused at once if the majority would be lost after the rollout', () => {
+    const pod = (i) => ({ nodeSelector: { host: i < 2 ? 'w-1' : 'w-2' } })
+    const places = ['w-1', 'w-1', 'w-2 ready new']
+    const members = application('StatefulSet', places, { pod, status: { updateRevision: 'new' } })
+
+    expect(assess(members).codes).toEqual(['Q4306'])
   })
 
   it('is updated by its eviction only if another member is ready with that template', () => {
@@ -310,6 +327,14 @@ describe('a pod that fits only by preemption', () => {
 
     expect(assess([urgent, ...others]).problems).toMatchObject([
       { code: 'Q4307', data: { application: 'Deployment shop/lowest', node: 'w-3' } },
+    ])
+  })
+
+  it('is refused if the other replicas of its victim are on the drained node', () => {
+    const halves = application('Deployment', ['w-1', 'w-2'], { name: 'two', pod: requesting('1') })
+
+    expect(assess([urgent, halves, filling('one', 'w-3', { priority: 100 })]).codes).toEqual([
+      'Q4307',
     ])
   })
 

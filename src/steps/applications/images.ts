@@ -41,8 +41,8 @@ export interface ImageNeed extends MovingReplica {
   needsPull: boolean
 }
 
-export const listImageNeeds = ({ lastReplicas, singleReplicas }: DrainAssessment): ImageNeed[] =>
-  lastReplicas.map((replica) => ({
+export const listImageNeeds = ({ imageNeeds, singleReplicas }: DrainAssessment): ImageNeed[] =>
+  imageNeeds.map((replica) => ({
     ...replica,
     needsPull: !singleReplicas.restarts.has(getApplicationName(replica.pod)),
   }))
@@ -97,7 +97,7 @@ const listNextContainers = async (client: NodeClient, pod: Pod): Promise<Contain
 
   // With this strategy, an eviction also updates the pod of a StatefulSet.
   const isUpdated = updateStrategy?.type === 'OnDelete' && !hasCurrentTemplate(controller, pod)
-  return listContainers(isUpdated ? template : pod)
+  return listContainers(isUpdated || owner.kind === 'ReplicaSet' ? template : pod)
 }
 
 /** A container can also name its image by ID. */

@@ -79,7 +79,14 @@ export const checkFailure = async (run: ScenarioRun): Promise<void> => {
   // A rollout changes which pods fit, so the step may refuse what the plan has allowed.
   const hasRollout = scenario.workloads.some(({ condition }) => condition === 'rolling-out')
   const isLateRefusal = hasRollout && processes.every(({ writes }) => writes.length === 0)
-  if (!namesCause && !isLateRefusal) report('refuses beforehand', reason)
+
+  // Only a pod can pull an image, so the plan announces that test. It precedes the cordon.
+  const isPullRefusal =
+    reason.includes('cannot pull') &&
+    run.notes.some((note) => note.startsWith('only the run can test')) &&
+    !processes.some(({ writes }) => writes.some((request) => /\/(nodes|eviction)/.test(request)))
+
+  if (!namesCause && !isLateRefusal && !isPullRefusal) report('refuses beforehand', reason)
 
   for (const node of listTargets(run)) {
     const { spec } = await cluster.client.get(`/api/v1/nodes/${node}`)

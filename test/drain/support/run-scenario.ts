@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { movePods, previewDrain } from '../../../src/steps/move-pods.js'
+import { movePods } from '../../../src/steps/move-pods.js'
+import { previewDrain } from '../../../src/steps/preview-drain.js'
 import { buildRebootWork } from '../../../src/steps/reboot.js'
 import type { ControlPlane } from './control-plane.js'
 import { checkAnnouncements, checkFailure, checkSuccess } from './final-checks.js'
@@ -27,6 +28,7 @@ export class ScenarioRun {
   /** Why the command was refused, or has failed. */
   reason = ''
   /** What the plans have announced. */
+  readonly notes: string[] = []
   readonly disruptions = []
   /** The first violation of each rule. */
   readonly violations = new Map<string, string>()
@@ -143,6 +145,7 @@ export class ScenarioRun {
 
     this.log(`the plan for ${node}: ${JSON.stringify({ disruptions, notes })}`)
     this.disruptions.push(...disruptions)
+    this.notes.push(...notes)
 
     return [...losses.map(({ problem }) => problem), ...obstacles].map(describeProblem)
   }

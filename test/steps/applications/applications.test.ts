@@ -224,6 +224,16 @@ it('an image that is absent and never pulled refuses the plan and the run', asyn
   expect((await drain({ kind: 'reboot', acceptLoss: true })).left).toEqual(['default/web-1'])
 })
 
+it('a ReplicaSet with a changed template needs its new image, also for a spare replica', async () => {
+  const template = { spec: { containers: [{ image: 'web:2', imagePullPolicy: 'Never' }] } }
+  runWeb({ spec: { containers: [{ image: 'web:1' }] }, controllerSpec: { template } }, [
+    'w-1',
+    'w-2',
+  ])
+
+  expect((await preview()).losses).toMatchObject([failure('Q4421', /w-2 lacks the image web:2/)])
+})
+
 it('a pod whose template names its node needs no image elsewhere', async () => {
   const spec = { nodeName: 'w-1', containers: [{ image: 'local:1', imagePullPolicy: 'Never' }] }
   runWeb({ spec, controllerSpec: { template: { spec } } })
