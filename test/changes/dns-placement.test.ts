@@ -88,6 +88,22 @@ it('a replica runs on the control plane while a worker is drained', async () => 
   expect(await listDnsNodes()).toEqual(workers)
 })
 
+it('it stays there if the pods of the uncordoned worker reach nothing', async () => {
+  await lab.ok(['machine', 'drain', 'w-1', file])
+  await expect.poll(listDnsNodes).toEqual(['cp-1', 'w-2'])
+
+  const chain = 'chain forward { type filter hook forward priority 0; policy drop; }'
+  await lab.ssh(file, 'w-1', `printf 'table ip broken {\\n${chain}\\n}\\n' | nft -f -`)
+  const { err } = await lab.ok(['machine', 'uncordon', 'w-1', file])
+
+  expect(await listDnsNodes()).toEqual(['cp-1', 'w-2'])
+  expect(err).toMatch(/CoreDNS\s+stays\s+on\s+cp-1:\s+the\s+check\s+workload/)
+
+  await lab.ssh(file, 'w-1', 'nft delete table ip broken')
+  await lab.ok(['up', file])
+  expect(await listDnsNodes()).toEqual(workers)
+})
+
 it('it returns to a worker that has rebooted', async () => {
   await lab.ok(['machine', 'reboot', 'w-2', file])
 

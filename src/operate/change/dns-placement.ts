@@ -1,3 +1,4 @@
+import { checkAfterRestart } from '../../check/run-checks.js'
 import { queryApiServer } from '../../drain/access.js'
 import { observeThroughApi } from '../../steps/api-access.js'
 import {
@@ -6,23 +7,66 @@ import {
   isRollingOut,
   waitForCorednsDeployment,
 } from '../../steps/coredns/deployment.js'
-import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalance.js'
+import {
+  findReplicaToMove,
+  rebalanceCoredns,
+  waitUntilSchedulable,
+} from '../../steps/coredns/rebalance.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
+import { getObserveOptions } from './check-steps.js'
 
 /** CoreDNS is not moved while these checks fail, because a new replica may not work. */
-const requiredChecks = /^(dns|nodes|workload)\//
+const requiredChecks = ['dns', 'nodes', 'workload']
+
+/**
+ * Why no working replica may be evicted. `failedChecks` are those that fail now, in addition to the
+ * failures that the command tolerates.
+ */
+const findMoveObstacle = (
+  { toleratedFailures }: Session,
+  failedChecks: readonly string[] = [],
+): string | undefined => {
+  const [skippedWorker] = toleratedFailures?.workers ?? []
+  if (skippedWorker) return `${skippedWorker} is down`
+
+  const failedCheck = [...failedChecks, ...Object.keys(toleratedFailures?.failedChecks ?? {})].find(
+    (id) => requiredChecks.some((group) => id.startsWith(`${group}/`)),
+  )
+  return failedCheck && `the check ${failedCheck} fails`
+}
+
+/**
+ * Moves CoreDNS replicas back to a node that was just uncordoned. No checks have passed before
+ * this, so it runs them if there is a replica to move. It only warns if they fail.
+ */
+export const placeDnsAfterUncordon = async (session: Session, node: string): Promise<void> => {
+  const { ctx } = session
+  await waitUntilSchedulable(ctx, node)
+
+  const replica = await findReplicaToMove(ctx)
+  if (!replica) return
+
+  const options = { ...(await getObserveOptions(session)), only: requiredChecks, withAdvice: false }
+  const failures = (await checkAfterRestart(options)).filter(({ verdict }) => verdict !== 'True')
+  const failedChecks = failures.map(({ id }) => id)
+  const obstacle = findMoveObstacle(session, failedChecks)
+  if (obstacle) {
+    const hint = 'Once that is repaired, applying the cluster file moves it'
+    const text = `a replica of CoreDNS stays on ${replica.spec?.nodeName}: ${obstacle}. ${hint}`
+    return ctx.emit({ type: 'note', level: 'warning', text })
+  }
+
+  await rebalanceCoredns(ctx)
+}
 
 /**
  * Completes a CoreDNS rollout, and moves the replicas back to the workers. The checks have already
  * passed, and run again after each of these two actions.
  */
-const createDnsPlacementWork = ({ toleratedFailures }: Session, checks: StepWork): StepWork => ({
+const createDnsPlacementWork = (session: Session, checks: StepWork): StepWork => ({
   observe: async (ctx) => {
-    const hasSkippedWorkers = Boolean(toleratedFailures?.workers.length)
-    const failedCheckIds = Object.keys(toleratedFailures?.failedChecks ?? {})
-    const isDegraded = hasSkippedWorkers || failedCheckIds.some((id) => requiredChecks.test(id))
-    if (isDegraded) return { state: 'done' }
+    if (findMoveObstacle(session)) return { state: 'done' }
 
     return observeThroughApi(ctx, async (client) => {
       const [deployment, replica] = await Promise.all([

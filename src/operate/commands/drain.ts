@@ -1,12 +1,12 @@
 import { readNode, uncordon } from '../../drain/cordon.js'
 import type { DrainOptions, DrainResult } from '../../drain/drain.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
-import { rebalanceAfterUncordon } from '../../steps/coredns/rebalance.js'
 import { drainOnRequest } from '../../steps/drain.js'
 import { unfence, waitForFencedMachine } from '../../steps/fence.js'
 import type { StepStatus } from '../../steps/step.js'
 import { findMaintenanceTarget } from '../access/find-target.js'
 import type { ChangeContext } from '../change/context.js'
+import { placeDnsAfterUncordon } from '../change/dns-placement.js'
 import { createSingleStepCommand } from '../change/listed-steps.js'
 import { runChange } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
@@ -79,7 +79,7 @@ export const uncordonMachine = async (
     const wasCordoned = await uncordon(ctx, name)
 
     const changed = wasFenced || wasCordoned
-    if (changed) await rebalanceAfterUncordon(ctx, name)
+    if (changed) await placeDnsAfterUncordon(await session(), name)
     return changed
   }
 

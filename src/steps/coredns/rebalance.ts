@@ -181,14 +181,8 @@ export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> =
   }
 }
 
-/**
- * Rebalances CoreDNS once an uncordoned node is schedulable. Kubernetes removes the unschedulable
- * taint a moment after the uncordon.
- */
-export const rebalanceAfterUncordon = async (
-  ctx: RebalanceContext,
-  nodeName: string,
-): Promise<void> => {
+/** Kubernetes removes the unschedulable taint a moment after the uncordon. */
+export const waitUntilSchedulable = async (ctx: ApiAccess, nodeName: string): Promise<void> => {
   const isSchedulable = async (): Promise<true | undefined> => {
     const { spec } = await readNode(ctx, nodeName)
     const hasCordonTaint = spec?.taints?.some(({ key }) => key === cordonTaint.key)
@@ -206,6 +200,4 @@ export const rebalanceAfterUncordon = async (
     isSchedulable,
     () => true,
   )
-
-  await rebalanceCoredns(ctx)
 }
