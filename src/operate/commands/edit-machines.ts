@@ -9,6 +9,7 @@ import {
   moveMachine,
   removeMachines,
 } from '../../config/edit-machines.js'
+import { keepDisabledAddons } from '../../features/addons/operate/disabled-addons.js'
 import { findFreeIpv6Address } from '../../features/dual-stack/model.js'
 import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
@@ -345,12 +346,13 @@ const toMachineChange = (
 })
 
 /** Changes the cluster and measures the outage for clients. */
-export const applyMachineChange = (
-  { verb: commandName, intent, target, inFile, save, dataLost = [] }: MachineChange,
+export const applyMachineChange = async (
+  change: MachineChange,
   options: ApplyOptions,
-): Promise<ApplyResult> =>
-  runChange(
-    buildApplyCommand(commandName, intent, { inFile, dataLost, measure: true, onAccepted: save }),
-    target,
-    options,
-  )
+): Promise<ApplyResult> => {
+  const { verb: commandName, intent, save, dataLost = [] } = change
+  const { target, inFile } = await keepDisabledAddons(change.target, change.inFile, options.emit)
+
+  const scope = { inFile, dataLost, measure: true, onAccepted: save }
+  return runChange(buildApplyCommand(commandName, intent, scope), target, options)
+}

@@ -14,6 +14,7 @@ import {
 } from '../../etcd/data-copies.js'
 import { readMemberList, readMemberListWithin } from '../../etcd/members.js'
 import { nearlyFullRatio } from '../../etcd/reclaim.js'
+import { keepDisabledAddons } from '../../features/addons/operate/disabled-addons.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { isUnreachableError } from '../../machine/ssh-errors.js'
@@ -276,7 +277,9 @@ export const recover = async (
   typedName: string | undefined,
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
-  const target = await findTarget(file, options.emit)
+  const fileTarget = await findTarget(file, options.emit)
+  const { target, inFile } = await keepDisabledAddons(fileTarget, fileTarget.cluster, options.emit)
+
   const [bestCopy] = survivingData.copies
   const dataLost = etcdMachines(target.cluster)
     .map(({ name }) => name)
@@ -301,7 +304,7 @@ export const recover = async (
     dataLost,
     absent: skippedMachines,
     addons: 'none',
-    inFile: target.cluster,
+    inFile,
   }
 
   const command = buildApplyCommand('recover', { file, confirmation: { typed: typedName } }, scope)

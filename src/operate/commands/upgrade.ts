@@ -6,6 +6,7 @@ import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
+import { keepDisabledAddons } from '../../features/addons/operate/disabled-addons.js'
 import { withoutEtcdVersion, withoutKeptComponents } from '../../features/takeover/config.js'
 import { keepsComponents } from '../../features/takeover/model.js'
 import { keepsProxyMode } from '../../features/takeover/operate/proxy-mode.js'
@@ -52,7 +53,7 @@ interface PreparedUpgrade {
   /** The cluster in the file, with the new version. */
   target: Target
   /** The cluster in the file before the edit. */
-  inFile: Cluster
+  inFile: Cluster | undefined
   /** Writes the new version into the cluster file. */
   save: () => Promise<void>
 }
@@ -103,10 +104,10 @@ const prepareUpgrade = async (file: string, request: UpgradeRequest): Promise<Pr
     return withoutKeptComponents(upgradedText, proxyVersion)
   })
 
+  const editedTarget = createTarget(editedFile.cluster, target.state.providerName)
   return {
     versions,
-    target: createTarget(editedFile.cluster, target.state.providerName),
-    inFile: cluster,
+    ...(await keepDisabledAddons(editedTarget, cluster, emit)),
     save: editedFile.save,
   }
 }
