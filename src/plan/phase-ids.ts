@@ -60,6 +60,7 @@ export const phaseIds = [
   'pod-network/clean',
   'pod-network/end',
   'pod-network/pods',
+  'pod-network/routes',
   'recovery/begin',
   'recovery/leave',
   'removal/host',

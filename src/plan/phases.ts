@@ -128,7 +128,7 @@ export const same = (phase: PhaseId): Need => ({ phase, of: 'same' })
 export const all = (phase: PhaseId): Need => ({ phase, of: 'all' })
 export const previous = (phase: PhaseId): Need => ({ phase, of: 'previous' })
 const changing = (phase: PhaseId): Need => ({ phase, of: 'changing' })
-const running = (phase: PhaseId): Need => ({ phase, of: 'running' })
+export const running = (phase: PhaseId): Need => ({ phase, of: 'running' })
 
 export const phase = (
   id: PhaseId,

@@ -36,7 +36,7 @@ export const networkUnit = 'quorate-network.service'
 
 export const networkScriptPath = `${libexec}/network`
 export const watchUnit = 'quorate-network-watch.service'
-const podRoutesPath = '/etc/quorate/pod-routes'
+export const podRoutesPath = '/etc/quorate/pod-routes'
 export const networkSettingsPath = '/etc/quorate/network'
 
 const isNode = (machine: MachineSpec): boolean =>

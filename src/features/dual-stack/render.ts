@@ -6,6 +6,7 @@ import { usesVxlan } from '../pod-network/model.js'
 import { renderVxlanNextHop } from '../pod-network/render.js'
 import { getIpv6Address, ipv6Addresses, ipv6Subnets } from './model.js'
 
+export const ipv6PodRoutesPath = '/etc/quorate/pod-routes6'
 export const ipv6ScriptPath = `${libexec}/network-ipv6`
 
 /** Whether the machine forwards IPv6 packets to pods. */
@@ -49,7 +50,7 @@ export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string):
     ...(isRouted(cluster)
       ? [
           {
-            path: '/etc/quorate/pod-routes6',
+            path: ipv6PodRoutesPath,
             content: nodes(cluster).map(renderRoute).join(''),
             unit,
           },

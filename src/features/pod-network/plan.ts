@@ -1,5 +1,5 @@
-import { nodes } from '../../model/cluster.js'
-import { all, phase, type Stage } from '../../plan/phases.js'
+import { type MachineSpec, nodes } from '../../model/cluster.js'
+import { all, phase, running, type Stage, same } from '../../plan/phases.js'
 
 const afterChange = [all('pod-network/end')]
 
@@ -44,3 +44,22 @@ export const podNetworkStage: Stage = {
     'claims/hold': afterChange,
   },
 }
+
+/**
+ * For a change in which nodes join. It interrupts nothing, so it is not part of the rollout. A node
+ * that is down delays no other.
+ */
+export const buildRoutesStage = (existingNodes: readonly MachineSpec[]): Stage => ({
+  id: 'routes',
+  title: 'Routes to new nodes',
+  phases: [
+    phase('pod-network/routes', 'has routes to the new nodes', () => [...existingNodes], [
+      same('machines/reach'),
+    ]),
+  ],
+  delays: {
+    'machines/configure': [same('pod-network/routes')],
+    'control-plane/start': [running('pod-network/routes')],
+    'worker/start': [running('pod-network/routes')],
+  },
+})

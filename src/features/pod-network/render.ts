@@ -8,6 +8,7 @@ import { guestFile } from '../../package.js'
 import { getPodMtu, usesVxlan, vxlanDevice, vxlanPort } from './model.js'
 
 export const vxlanScriptPath = `${libexec}/network-vxlan`
+export const vxlanNodesPath = '/etc/quorate/vxlan-nodes'
 
 export const hasVxlanDevice = (cluster: Cluster, machine: MachineSpec): boolean =>
   usesVxlan(cluster) && nodes(cluster).some(({ name }) => name === machine.name)
@@ -50,6 +51,6 @@ export const vxlanFiles = (cluster: Cluster, machine: MachineSpec, unit: string)
   const lines = nodes(cluster).map((node) => `${node.address} ${getMacAddress(node)}\n`)
   return [
     { path: vxlanScriptPath, content: guestFile('services/network-vxlan.sh'), mode: 0o755, unit },
-    { path: '/etc/quorate/vxlan-nodes', content: lines.join(''), unit },
+    { path: vxlanNodesPath, content: lines.join(''), unit },
   ]
 }

@@ -8,6 +8,7 @@ import { withEncryptionRounds } from '../../../features/encryption/operate/phase
 import { contributeFastFailover } from '../../../features/fast-failover/operate.js'
 import { contributeHardening } from '../../../features/hardening/operate.js'
 import { contributePodNetworkChange } from '../../../features/pod-network/operate/change.js'
+import { contributeRoutesToNewNodes } from '../../../features/pod-network/operate/routes.js'
 import { contributeProxyCleanup } from '../../../features/proxy-mode/operate.js'
 import { backupBeforeTakeover } from '../../../features/takeover/operate/backup.js'
 import { buildTakeoverContribution } from '../../../features/takeover/operate/tree.js'
@@ -82,6 +83,7 @@ export const buildApplyTree = async (
     core.externalEtcd, // check that it is usable
     core.hostCluster, // for a hosted control plane: reach the host cluster, and give it the images
     core.machines, // upload, drain, install binaries, write configuration and certificates
+    await contributeRoutesToNewNodes(session, options), // on the running nodes, all at once
     loadedImages(session), // upload the images from `quorate image load`
     core.balancers, // start them, and settle the virtual IP
     core.etcd, // create the data directories, add new members as learners
