@@ -287,6 +287,7 @@ export const problemCodes = {
   'downgrade-adds-control-plane': 'Q4163',
   'etcd-version-not-possible': 'Q4164',
   'kubelets-too-old': 'Q4165',
+  'network-change-in-upgrade': 'Q4166',
   'packages-not-updated': 'Q4170',
   'coredns-not-updated': 'Q4171',
   'kube-proxy-not-running': 'Q4172',

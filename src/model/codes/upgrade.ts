@@ -39,6 +39,16 @@ the older version, and the kubelets of all other machines would be newer, which 
 support. Nothing was changed.`,
     exit: 2,
   },
+  'Q4166 network-change-in-upgrade': {
+    title: 'The network and the version change together',
+    message: '{fields} cannot change together with the Kubernetes binaries of the nodes',
+    remedy: '{advice}: run {apply}. Then {next}',
+    explain: `An upgrade tests each node with a new pod before it changes the next one. While the
+endpoint, the type of load balancer or the pod network changes, or CoreDNS or kube-proxy is enabled
+or disabled, a new pod may work only at the end. So a version that breaks nodes would reach all of
+them. Nothing was changed.`,
+    exit: 2,
+  },
   'Q4164 etcd-version-not-possible': {
     title: 'etcd cannot change to this version',
     message: 'etcd runs {from}, and cannot change to {to}: {reason}',

@@ -18,6 +18,7 @@ import { binarySmokeTestPath as baselinePath } from './record.js'
 import {
   findBootRegressions,
   findNodeRegressions,
+  measureApplications,
   measureNodeBaseline,
   type NodeBaseline,
 } from './regressions.js'
@@ -131,6 +132,36 @@ export const withWorkerSmokeTest = (uncordon: StepWork): StepWork => ({
 
       return findApplicationRegressions(ctx, machine, baseline, { mayStayCordoned: true })
     })
+    await clearSmokeTest(ctx, machine, baselinePath)
+  },
+})
+
+/** Like `withSmokeTestBaseline`, for a node on which a new pod cannot be tested. */
+export const withApplicationBaseline = (drain: StepWork): StepWork => ({
+  observe: drain.observe,
+  run: async (ctx, machine) => {
+    if (!(await isSmokeTestPending(ctx, machine, baselinePath))) {
+      const applications = await measureApplications(ctx, machine)
+      await writeRecord(ctx, machine, baselinePath, { applications })
+      ctx.invalidateCache(machine)
+    }
+
+    await drain.run(ctx, machine)
+  },
+})
+
+/** Like `withWorkerSmokeTest`, but only waits for the applications. */
+export const withApplicationTest = (uncordon: StepWork): StepWork => ({
+  observe: observeUntilTested(uncordon, baselinePath),
+  run: async (ctx, machine) => {
+    await uncordon.run(ctx, machine)
+
+    const baseline = await readBaseline(ctx, machine)
+    if (!baseline) return
+
+    await requireNoRegressions(ctx, machine, baseline, () =>
+      findApplicationRegressions(ctx, machine, baseline, { mayStayCordoned: true }),
+    )
     await clearSmokeTest(ctx, machine, baselinePath)
   },
 })

@@ -43,6 +43,18 @@ const findBootFailures = async (
 /** Strips timestamps and process IDs, so that log messages can be compared. */
 const withoutNumbers = (finding: string): string => finding.replace(/\d+/g, '')
 
+/** The applications that work on a node. Undefined if they are not tested. */
+export const measureApplications = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<Application[] | undefined> => {
+  if (ctx.acceptLoss) return undefined
+
+  return queryApiServer(ctx, (client) => listNodeApplications(client, machine)).catch(
+    (error: unknown) => warnUntested(ctx, machine, 'applications', describeError(error)),
+  )
+}
+
 /**
  * Tests a node before a change. Changes nothing, except that `withPod` starts a test pod. Throws
  * node-not-testable.
@@ -52,15 +64,10 @@ export const measureNodeBaseline = async (
   machine: string,
   { withPod }: { withPod: boolean },
 ): Promise<NodeBaseline> => {
-  const findApplications = (): Promise<Application[] | undefined> =>
-    queryApiServer(ctx, (client) => listNodeApplications(client, machine)).catch((error: unknown) =>
-      warnUntested(ctx, machine, 'applications', describeError(error)),
-    )
-
   const [boot, unreached, applications] = await Promise.all([
     findBootFailures(ctx, machine),
     withPod ? measureNewPods(ctx, machine) : undefined,
-    ctx.acceptLoss ? undefined : findApplications(),
+    measureApplications(ctx, machine),
   ])
 
   return { boot, unreached, applications }

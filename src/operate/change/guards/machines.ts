@@ -91,10 +91,17 @@ export const refuseMissingMachines = ({
 }: IdentifiedCluster): Problem[] => {
   if (!isInService || leaving === 'any') return []
 
+  // An unfinished upgrade can keep a removal from being recorded as complete. That must not refuse
+  // the command that continues the upgrade, or replaces another machine.
+  const upgradeSpec = intended?.versionChange?.ended === false ? intended.cluster : undefined
+  const wasRemoved = (host: MachineSpec): boolean =>
+    upgradeSpec !== undefined &&
+    !upgradeSpec.machines.some(({ address }) => address === host.address)
+
   const missingHosts = findPreviousHosts(cluster, applied, intended)
-  return reportHostsNotInFile(
-    missingHosts.filter(({ name }) => !leaving.includes(toMachineName(name))),
-  )
+    .filter((host) => !wasRemoved(host))
+    .filter(({ name }) => !leaving.includes(toMachineName(name)))
+  return reportHostsNotInFile(missingHosts)
 }
 
 export const reportHostsNotInFile = (hosts: readonly MachineSpec[]): Problem[] => {

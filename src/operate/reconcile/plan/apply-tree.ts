@@ -38,6 +38,7 @@ import { planCARenewal } from '../renew-expiring-cas.js'
 import { isDowngrade } from '../validation/supported-changes.js'
 import { backupBeforeEtcdVersion } from '../versions/etcd.js'
 import { backupBeforeVersion } from '../versions/kubernetes.js'
+import { postponeUpgradeRefusals } from '../versions/unfinished-upgrade.js'
 import { contributeEtcdSpace } from './full-etcd.js'
 import type { ApplyScope, BuildOptions, Round } from './round.js'
 import { buildClusterFileRounds } from './split-change.js'
@@ -93,6 +94,7 @@ export const buildApplyTree = async (
     core.workers, // start the kubelets, allow pods again
     await smokeTestNewSettings(session), // test each changed node, and roll it back if it fails
     await smokeTestNewBinaries(session, options), // test each upgraded node, and stop if it fails
+    await postponeUpgradeRefusals(session, options), // so that a failed machine can always leave
     core.etcdMembers, // promote learners, remove previous members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, kubeadm's records
     await contributePodNetworkChange(session, options), // remove the previous one, recreate pods
@@ -109,7 +111,7 @@ export const buildApplyTree = async (
     ({ name }) =>
       unreachableMachines.includes(name) || session.toleratedFailures?.workers.includes(name),
   )
-  return { ...tree, leftOut: skippedMachines, isDowngrade: await isDowngrade(session, restore) }
+  return { ...tree, leftOut: skippedMachines, isDowngrade: await isDowngrade(session, options) }
 }
 
 /** Calls `work` with the rounds, and closes the connections to the machines that leave. */

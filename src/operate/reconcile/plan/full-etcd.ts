@@ -15,15 +15,15 @@ import type { BuildOptions } from './round.js'
 /** A restore disarms the alarms of its backup itself. */
 export const contributeEtcdSpace = async (
   session: Session,
-  { restore }: BuildOptions,
+  options: BuildOptions,
 ): Promise<Contribution> => {
   const { cluster, ctx, toleratedFailures } = session
-  if (restore || cluster.etcd.external) return {}
+  if (options.restore || cluster.etcd.external) return {}
   if (toleratedFailures?.failedChecks['etcd/no-alarm']) return {}
   if (!(await ctx.inService())) return {}
 
   return {
-    stages: [buildEtcdSpaceStage(await isDowngrade(session, restore))],
+    stages: [buildEtcdSpaceStage(await isDowngrade(session, options))],
     work: { 'etcd/writable': disarmNoSpace },
   }
 }

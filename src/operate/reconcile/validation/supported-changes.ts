@@ -7,11 +7,14 @@ import {
   isSameMachine,
   type MachineSpec,
 } from '../../../model/cluster.js'
+import { toMachineName } from '../../../model/host-names.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
 import type { Session } from '../../access/session.js'
 import type { StepTree } from '../../change/engine.js'
 import { readPossibleSpecs, readVersionRecord } from '../../state/applied.js'
 import { getVersionBefore, isOlderVersion } from '../../state/version-record.js'
+import type { PreviousCluster } from '../machines/previous-machines.js'
+import type { BuildOptions } from '../plan/round.js'
 
 /**
  * Throws if a running cluster does not support a change in the file: field-cannot-change,
@@ -36,13 +39,22 @@ export const requireSupportedChange = async (
   }
 }
 
+const listFailedControlPlanes = async ({
+  machines,
+  responds,
+}: PreviousCluster): Promise<string[]> => {
+  const hosts = machines.filter(({ roles }) => roles.includes('control-plane'))
+  const responses = await Promise.all(hosts.map(({ name }) => responds(name)))
+  return hosts.filter((_, i) => !responses[i]).map(({ name }) => toMachineName(name))
+}
+
 /**
  * Whether the cluster returns to an older minor version. Throws upgrade-skips-version and
  * downgrade-adds-control-plane.
  */
 export const isDowngrade = async (
-  { cluster, state }: Session,
-  restore: StepTree | undefined,
+  { cluster, state }: Pick<Session, 'cluster' | 'state'>,
+  { restore, previous }: BuildOptions,
 ): Promise<boolean> => {
   const [recordedSpecs, versionRecord] = await Promise.all([
     readPossibleSpecs(state),
@@ -63,9 +75,14 @@ export const isDowngrade = async (
       controlPlanes(spec).some((other) => isSameMachine(machine, other)),
     )
 
+  // An unfinished change cannot end without a control plane that has failed, or its replacement.
+  const isUnfinished = versionRecord?.ended === false
+  const replacedNames = isUnfinished && previous ? await listFailedControlPlanes(previous) : []
+
   const names = controlPlanes(cluster)
     .filter(isNew)
     .map(({ name }) => name)
+    .filter((name) => !replacedNames.includes(name))
   if (names.length > 0 && !restore) {
     throw problemError('downgrade-adds-control-plane', { names: names.join(', '), from, to })
   }

@@ -10,6 +10,7 @@ import type { ChangeContext } from '../../change/context.js'
 import type { PlanOptions } from '../../options.js'
 import { validateEtcdVersion } from '../versions/etcd.js'
 import { validateVersionChange } from '../versions/kubernetes.js'
+import { validateNetworkChange } from '../versions/network-change.js'
 import { validateFullEtcd, validateLowerQuota } from './etcd-quota.js'
 import { validateAddresses } from './free-addresses.js'
 import { validateNewHosts, validateQueues } from './inspect-hosts.js'
@@ -33,6 +34,7 @@ const validations = {
   fullEtcd: validateFullEtcd,
   hostedFiles: ({ target, baseline }) => validateHostedFiles(target.cluster, baseline.files[0]),
   versionChange: validateVersionChange,
+  networkChange: ({ baseline }) => validateNetworkChange(baseline),
   etcdVersion: validateEtcdVersion,
   newHosts: validateNewHosts,
   queues: validateQueues,
