@@ -22,10 +22,24 @@ interface ReleaseSecret {
   data: { release: string }
 }
 
+interface StoredRelease {
+  name?: string
+  namespace?: string
+  manifest?: string
+  apply_method?: string
+  info?: { description?: string }
+  /** The user's values. */
+  config?: object
+  chart?: {
+    metadata?: { dependencies?: object[] }
+    values?: object
+    templates?: { data?: string }[]
+    files?: { data?: string }[]
+  }
+}
+
 /** Helm encodes the compressed JSON in base64, and the API encodes it again. */
-const decodeRelease = (
-  data: string,
-): { manifest?: string; apply_method?: string; info?: { description?: string } } =>
+const decodeRelease = (data: string): StoredRelease =>
   JSON.parse(gunzipSync(Buffer.from(Buffer.from(data, 'base64').toString(), 'base64')).toString())
 
 /**
@@ -77,4 +91,39 @@ export const amendRelease = async (
     JSON.stringify({ ...stored, manifest, info: { ...stored.info, status } }),
   ).toString('base64')
   await client.patch(path, { metadata: { labels: { status } }, stringData: { release } })
+}
+
+/** What Helm has stored of the sources from which it rendered a revision. */
+export interface ReleaseSource {
+  templates: string[]
+  /** The values, the other files of the chart, and the names of the chart and the release. */
+  inputs: string[]
+  /** Helm does not store the templates of subcharts. */
+  hasSubcharts: boolean
+}
+
+const listTexts = (value: unknown): string[] =>
+  typeof value === 'object' && value !== null
+    ? Object.entries(value).flatMap(([key, entry]) => [key, ...listTexts(entry)])
+    : [String(value)]
+
+export const readReleaseSource = async (
+  client: Pick<KubernetesClient, 'get'>,
+  { path }: Release,
+): Promise<ReleaseSource> => {
+  const stored = decodeRelease((await client.get<ReleaseSecret>(path)).data.release)
+  const { name, namespace, config, chart = {}, manifest = '' } = stored
+
+  const decodeFiles = (files: { data?: string }[] | undefined): string[] =>
+    (files ?? []).map(({ data }) => Buffer.from(data ?? '', 'base64').toString())
+
+  return {
+    templates: decodeFiles(chart.templates),
+    inputs: [
+      ...listTexts([name, namespace, config, chart.values, chart.metadata]),
+      ...decodeFiles(chart.files),
+    ],
+    hasSubcharts:
+      Boolean(chart.metadata?.dependencies?.length) || /^# Source: [^/]+\/charts\//m.test(manifest),
+  }
 }

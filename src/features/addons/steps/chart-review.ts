@@ -15,11 +15,12 @@ import { ProblemError } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
-import { findRelease, type Release } from '../client.js'
+import { findRelease, type Release, readReleaseSource } from '../client.js'
 import { findDeletedAddonObjects } from '../observe.js'
 import type { Chart } from '../settings.js'
 import { type ChartInput, hasSecrets, readChartInput } from './chart-input.js'
 import { type DesiredAddon, renderChart } from './desired.js'
+import { createGeneratedKeysFinder } from './generated-secrets.js'
 import { findRemovalLosses } from './losses.js'
 import { createArrivalTest, type Departure, isDeclarationOf, planDeparture } from './moves.js'
 import { type AddonOwner, getAddonOwner, getFieldManager, withOwnerMarks } from './owners.js'
@@ -69,6 +70,13 @@ const isKept = ({ metadata }: KubernetesObject): boolean =>
 const howToKeep = (): string =>
   'first apply the chart with the annotation helm.sh/resource-policy: keep on it'
 
+interface ReleaseChange {
+  owner: AddonOwner
+  revisions: readonly Release[]
+  from: readonly KubernetesObject[]
+  to?: readonly KubernetesObject[]
+}
+
 /**
  * What helm deletes to get from one set of objects to the other. `to` is absent for an
  * uninstallation.
@@ -76,11 +84,7 @@ const howToKeep = (): string =>
 const reviewRemoval = async (
   ctx: StepContext,
   client: KubernetesClient,
-  {
-    owner,
-    from,
-    to,
-  }: { owner: AddonOwner; from: readonly KubernetesObject[]; to?: readonly KubernetesObject[] },
+  { owner, revisions, from, to }: ReleaseChange,
 ): Promise<Required<Pick<ReleaseReview, 'departure' | 'differences' | 'losses'>>> => {
   const keys = new Set(to?.map(getObjectKey))
   const droppedObjects = from.filter((object) => !keys.has(getObjectKey(object)))
@@ -101,10 +105,15 @@ const reviewRemoval = async (
     (live): Difference => ({ of: formatObjectName(live), action: 'delete', lines: [] }),
   )
 
+  const sources = deleted.some(({ kind }) => kind === 'Secret')
+    ? await Promise.all(revisions.map((revision) => readReleaseSource(client, revision)))
+    : []
+  const listGeneratedKeys = createGeneratedKeysFinder(sources)
+
   return {
     departure,
     differences,
-    losses: await findRemovalLosses(client, ctx.cluster, deleted, howToKeep),
+    losses: await findRemovalLosses(client, ctx.cluster, deleted, howToKeep, { listGeneratedKeys }),
   }
 }
 
@@ -200,7 +209,7 @@ export const reviewRelease = async (
   }
 
   if (!chart) {
-    const removal = await reviewRemoval(ctx, client, { owner: releaseName, from })
+    const removal = await reviewRemoval(ctx, client, { owner: releaseName, revisions, from })
     return {
       ...removal,
       reason: `${releaseName} is no longer in the file`,
@@ -253,6 +262,7 @@ export const reviewRelease = async (
 
   const removal = await reviewRemoval(ctx, client, {
     owner: releaseName,
+    revisions,
     from,
     to: desired.objects,
   })

@@ -159,16 +159,22 @@ const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
   (spec as { template?: { spec?: { hostNetwork?: boolean } } } | undefined)?.template?.spec
     ?.hostNetwork === true
 
+interface RemovalOptions {
+  areKnown?: boolean
+  listGeneratedKeys?: (object: KubernetesObject) => string[]
+}
+
 /**
  * Finds what is lost if these live objects are deleted. `howToKeep` returns the hint for keeping an
  * object. `areKnown` means that quorate renders the objects, and so knows their purpose.
+ * `listGeneratedKeys` names the values of an object that its declaration does not bring back.
  */
 export const findRemovalLosses = async (
   client: Client,
   cluster: Cluster,
   objects: readonly KubernetesObject[],
   howToKeep: (object: KubernetesObject) => string,
-  { areKnown = false } = {},
+  { areKnown = false, listGeneratedKeys }: RemovalOptions = {},
 ): Promise<Loss[]> => {
   if (objects.length === 0) return []
 
@@ -189,6 +195,9 @@ export const findRemovalLosses = async (
 
     const ownData = findOwnData(object, areKnown)
     if (ownData) return ownData
+
+    const generatedKeys = listGeneratedKeys?.(object).join(', ')
+    if (generatedKeys) return ['objects', `what the chart has generated (${generatedKeys})`]
 
     // The add-on files cannot restore what somebody else has put into a namespace.
     const example = dependents.find(
