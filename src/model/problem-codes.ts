@@ -408,6 +408,7 @@ export const problemCodes = {
   'addon-removal-loses': 'Q4544',
   'kernel-without-queue': 'Q4545',
   'policy-takes-effect': 'Q4546',
+  'replacement-not-ready': 'Q4547',
   'too-few-balancers-stay': 'Q4610',
   'balancer-members-stuck': 'Q4611',
   'virtual-ip-manager-in-use': 'Q4640',

@@ -4,6 +4,7 @@ export const phaseIds = [
   'addons/built-in',
   'addons/charts',
   'addons/manifests',
+  'addons/replaced',
   'backup/etcd',
   'backup/save',
   'balancer/external',

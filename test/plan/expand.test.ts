@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { addonStage } from '../../src/features/addons/plan.js'
+import { addonStage, componentRemovalStage } from '../../src/features/addons/plan.js'
 import { hardeningStage } from '../../src/features/hardening/plan.js'
 import { proxyModeStage } from '../../src/features/proxy-mode/plan.js'
 import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
@@ -155,6 +155,7 @@ describe('expand', () => {
       proxyModeStage,
       registrationStage,
       hardeningStage(stacked),
+      componentRemovalStage,
       buildMachineRemovalStage(stacked, []),
       bootstrap,
       restoreStages,

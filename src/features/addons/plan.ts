@@ -11,8 +11,8 @@ const apiPrerequisites = [
 ]
 
 /**
- * Only for clusters that have or had add-ons. No phase depends on these, so a broken add-on stops
- * no other work.
+ * Only for clusters that have or had add-ons. Only the removal of a component depends on these, so
+ * a broken add-on stops no other work.
  */
 export const addonStage: Stage = {
   id: 'addons',
@@ -27,4 +27,19 @@ export const addonStage: Stage = {
     phase('addons/manifests', 'your manifests are applied and ready', 'cluster', apiPrerequisites),
     phase('addons/charts', 'your charts are installed and ready', 'cluster', apiPrerequisites),
   ],
+}
+
+/** Only for a change that disables a component which a manifest or a chart may replace. */
+export const componentRemovalStage: Stage = {
+  id: 'replaced',
+  title: 'Disabled components',
+  phases: [
+    phase('addons/replaced', 'the disabled components are removed', 'cluster', [
+      all('cluster/objects'),
+      all('addons/manifests'),
+      all('addons/charts'),
+    ]),
+  ],
+  // The checks must pass without the component.
+  delays: { 'claims/hold': [all('addons/replaced')] },
 }

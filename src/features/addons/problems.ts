@@ -80,7 +80,8 @@ longer, raise spec.addons.timeoutSeconds. Changes to the machines do not depend 
     explain: `quorate deletes what you remove from spec.addons. It asks first, unless the object and
 all that is deleted with it are of kinds that are known to hold no data. Volumes,
 CustomResourceDefinitions and custom resources are not. It also asks for a namespace, ConfigMap or
-Secret in which others have stored something, and for what may be the network plugin.`,
+Secret in which others have stored something, for a Secret with a value that a chart has generated,
+and for what may be the network plugin.`,
     exit: 1,
   },
   'Q4545 kernel-without-queue': {
@@ -104,6 +105,17 @@ the kernel of this computer.`,
     explain: `The routed plugin alone ignores NetworkPolicies, so nobody has noticed if one forbids
 a connection that an application needs, such as to DNS. Charts often bring policies of their own.
 Connections that are open stay open.`,
+    exit: 1,
+  },
+  'Q4547 replacement-not-ready': {
+    title: 'The replacement of a component has no ready pod',
+    message:
+      '{service} of your add-ons would replace that of {component}, and selects no ready pod',
+    remedy: 'enable {component} again, and run {apply} without this Service. Then make this change',
+    explain: `Clients use the new Service as soon as it has the name or the cluster IP of the
+previous one. They would get no response until its pods are ready, and none at all if these fail.
+Nothing was changed. If you cannot install the pods without the Service, disable the component in
+one change, and add the replacement in the next. Clients then get no response in between.`,
     exit: 1,
   },
   'Q5224 addon-down': {
@@ -142,7 +154,9 @@ DNS records that use them stop working.`,
     message: '{field} is false, so {component} would be removed: {consequence}',
     remedy: 'have its replacement ready and add --accept-loss, or remove the field',
     explain: `Every application depends on these components. quorate deletes their objects, and the
-kube-proxy rules on each node. To get a component back, remove the field and apply the file.`,
+kube-proxy rules on each node. It first waits until your manifests and charts are ready, unless one
+needs a host port or the cluster IP of the component. It cannot tell whether one of them is a
+replacement. To get a component back, remove the field and apply the file.`,
     exit: 1,
   },
 } satisfies CodeEntries

@@ -5,14 +5,8 @@ import { applyNetworkPlugin } from '../../../steps/cluster-objects.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 import { reconcileCharts } from '../steps/charts.js'
-import { withComponentRemoval } from '../steps/disabled-components.js'
+import { removeComponents } from '../steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../steps/sets.js'
-
-/** Only removes the components that the file switches off. */
-const componentRemoval = withComponentRemoval({
-  observe: async () => ({ state: 'done' }),
-  run: async () => {},
-})
 
 const describeDifference = async (ctx: StepContext, work: StepWork): Promise<string[]> => {
   try {
@@ -30,7 +24,7 @@ export const warnOfAddonDifferences = ({ target, options }: ChangeContext): Prom
   withSession(target, options, async ({ ctx }) => {
     const plugin = target.cluster.network.plugin.kind === 'manifest' ? [applyNetworkPlugin] : []
     const steps = [
-      componentRemoval,
+      removeComponents('at-once'),
       ...plugin,
       reconcileBuiltIn,
       reconcileManifests,

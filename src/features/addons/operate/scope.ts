@@ -17,6 +17,7 @@ import type { StepWork } from '../../../steps/step.js'
 import { hasMetrics } from '../../metrics/model.js'
 import { addonStage } from '../plan.js'
 import { updateBuiltIn } from '../steps/sets.js'
+import { contributeComponentRemoval } from './component-removal.js'
 
 /**
  * Which add-ons a command changes.
@@ -74,11 +75,14 @@ export const contributeAddons = async (
   const includesAll = scope === 'all' || !(await readApplied(session.state))
   // An intermediate round keeps disabled components (such as kube-proxy), because their replacement
   // only arrives with the add-ons in the last round.
-  const workForAll = goal ? withoutRemovals : {}
+  const removal = includesAll && !goal ? await contributeComponentRemoval(session) : {}
+  const workForAll = goal ? withoutRemovals : (removal.work ?? {})
   const phases = addonStage.phases.filter(({ id }) => includesAll || id === 'addons/built-in')
+  const stages = !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : []
 
   return {
-    stages: !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : [],
+    ...removal,
+    stages: [...stages, ...(removal.stages ?? [])],
     work: includesAll
       ? workForAll
       : { ...withoutRemovals, 'cluster/plugin': noWork, 'addons/built-in': updateBuiltIn },

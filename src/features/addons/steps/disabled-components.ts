@@ -9,7 +9,7 @@ import { guestScript } from '../../../machine/guest-script.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
 import type { Difference, Loss } from '../../../model/plan.js'
-import { ProblemError, problem } from '../../../model/problem.js'
+import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import { corednsObjects } from '../../../render/coredns.js'
 import { kubeProxyObjects } from '../../../render/kube-proxy-objects.js'
 import { webObjects } from '../../../render/web.js'
@@ -30,8 +30,9 @@ import { addonLabel } from '../render/built-in.js'
 import { memberlistSecret, metallbNamespace, metallbObjects } from '../render/metallb.js'
 import { formatKubectlCommand } from './apply.js'
 import { findRemovalLosses } from './losses.js'
-import { type Departure, planDeparture, prepareDeparture } from './moves.js'
+import { type Departure, isDeclarationOf, planDeparture, prepareDeparture } from './moves.js'
 import { findMetallbLosses } from './pool-losses.js'
+import { describeConflict, findServiceWithoutPods, listDeclaredObjects } from './replacements.js'
 
 const timeoutSeconds = 45
 
@@ -79,6 +80,8 @@ interface Component {
   namespace?: string
   /** What quorate has created in that namespace without declaring it. */
   generated?: KubernetesObject
+  /** Whether an add-on can take its place. */
+  isReplaceable: boolean
   /** What applications lose with the component. Each loss needs --accept-loss. */
   losses: (
     client: KubernetesClient,
@@ -96,8 +99,9 @@ const essentialComponent = (
   component: string,
   field: string,
   consequence: string,
-): Pick<Component, 'title' | 'losses'> => ({
+): Pick<Component, 'title' | 'isReplaceable' | 'losses'> => ({
   title: component,
+  isReplaceable: true,
   losses: async (_, remainingObjects) =>
     remainingObjects.filter(runsPods).map((object) => ({
       loses: 'replica',
@@ -139,6 +143,7 @@ const components: readonly Component[] = [
   },
   {
     title: 'MetalLB',
+    isReplaceable: true,
     isOn: ({ loadBalancer }) => loadBalancer !== undefined,
     objects: removableMetallb,
     namespace: metallbNamespace,
@@ -151,6 +156,7 @@ const components: readonly Component[] = [
   },
   {
     title: 'fast failover',
+    isReplaceable: false,
     isOn: hasFastFailover,
     objects: fastFailoverObjects,
     losses: async () => [],
@@ -201,6 +207,27 @@ const findRemainingObjects = async (
   return generatedObject ? [...remainingObjects, generatedObject] : remainingObjects
 }
 
+const listReplaceableComponents = (cluster: Cluster): Component[] =>
+  listDisabledComponents(cluster).filter(({ isReplaceable }) => isReplaceable)
+
+export const disablesReplaceableComponent = (from: Cluster, to: Cluster): boolean =>
+  listReplaceableComponents(to).some(({ isOn }) => isOn(from))
+
+/** Whether a disabled component that an add-on can replace still has objects. */
+export const hasReplaceableLeftovers = async (
+  ctx: StepContext,
+  client: KubernetesClient,
+): Promise<boolean> => {
+  const record = await readRecord(client, buildClusterObjectSet(ctx).record)
+  const remainingObjects = await Promise.all(
+    listReplaceableComponents(ctx.cluster).map((component) =>
+      findRemainingObjects(ctx, client, component, record),
+    ),
+  )
+
+  return remainingObjects.flat().length > 0
+}
+
 /** The owner of the components' objects. It can be any name that no add-on has. */
 const owner = 'components'
 
@@ -210,6 +237,22 @@ const howToKeep = (object: KubernetesObject): string =>
 interface Removal extends Departure {
   component: Component
   losses: Loss[]
+}
+
+/** Which components a step removes: all, or those whose turn is before or after the add-ons. */
+type RemovalTime = 'at-once' | 'before-addons' | 'after-addons'
+
+const isDue = (removal: Removal, time: RemovalTime): boolean => {
+  if (time === 'at-once') return true
+
+  const waitsForAddons = removal.component.isReplaceable && !describeConflict(removal)
+  return waitsForAddons === (time === 'after-addons')
+}
+
+const describeRemoval = (removal: Removal): string => {
+  const { title } = removal.component
+  const conflict = describeConflict(removal)
+  return conflict ? `${title} (before its replacement is ready, because ${conflict})` : title
 }
 
 /**
@@ -245,13 +288,14 @@ const planRemovals = async (ctx: StepContext, client: KubernetesClient): Promise
 
 /**
  * Hands over the component objects that an add-on now declares, if the API accepts all add-ons. The
- * charts step calls this too, because either step can run first.
+ * steps of the add-ons call this too, because they can run first.
  */
 export const prepareRemovals = async (
   ctx: StepContext,
-  { deletes }: { deletes: boolean },
+  { deletes, time = 'at-once' }: { deletes: boolean; time?: RemovalTime },
 ): Promise<Removal[]> => {
-  const removals = await queryApiServer(ctx, (client) => planRemovals(ctx, client))
+  const allRemovals = await queryApiServer(ctx, (client) => planRemovals(ctx, client))
+  const removals = allRemovals.filter((removal) => isDue(removal, time))
   const [loss] = ctx.acceptLoss ? [] : removals.flatMap(({ losses }) => losses)
   if (loss) throw new ProblemError(loss.problem)
 
@@ -261,17 +305,21 @@ export const prepareRemovals = async (
   return removals
 }
 
-const removeComponent = async (
-  ctx: StepContext,
-  { component, leaving, staying }: Removal,
-): Promise<void> => {
+const removeComponent = async (ctx: StepContext, removal: Removal): Promise<void> => {
+  const { component, leaving } = removal
   const deleteAll = (objects: readonly KubernetesObject[]): Promise<unknown> =>
     queryApiServer(ctx, (client) =>
       Promise.all(objects.map(async (object) => client.delete(await client.getObjectPath(object)))),
     )
 
+  // An add-on may have taken the pods over in an earlier step, so only its declarations show that.
+  const workloads = component.objects(ctx.cluster).filter(runsPods)
+  const keepsRunning = listDeclaredObjects(removal).some((declared) =>
+    workloads.some((workload) => isDeclarationOf(declared, workload)),
+  )
+
   await deleteAll(leaving.filter(runsPods))
-  if (!staying.some(runsPods)) await component.cleanUp?.(ctx)
+  if (!keepsRunning) await component.cleanUp?.(ctx)
   await deleteAll(leaving)
 
   const recordLocation = buildClusterObjectSet(ctx).record
@@ -282,17 +330,40 @@ const removeComponent = async (
   })
 }
 
+const findUnreadyReplacement = async (
+  client: KubernetesClient,
+  removals: readonly Removal[],
+): Promise<Problem | undefined> => {
+  for (const removal of removals) {
+    const service = await findServiceWithoutPods(client, removal)
+    if (!service) continue
+
+    const component = removal.component.title
+    return problem('replacement-not-ready', { service: formatObjectName(service), component })
+  }
+
+  return undefined
+}
+
 /**
  * Wraps the step that applies the cluster objects, so that it first removes the components that the
  * cluster file disables.
  */
-export const withComponentRemoval = (applyObjects: StepWork): StepWork => ({
+export const withComponentRemoval = (
+  applyObjects: StepWork,
+  time: RemovalTime = 'at-once',
+): StepWork => ({
   observe: (ctx, machine) =>
     observeThroughApi(ctx, async (client) => {
       const status = await applyObjects.observe(ctx, machine)
       if (status.state === 'blocked') return status
 
-      const removals = await planRemovals(ctx, client)
+      const allRemovals = await planRemovals(ctx, client)
+      const refusal =
+        time === 'before-addons' && (await findUnreadyReplacement(client, allRemovals))
+      if (refusal) return { state: 'blocked', problem: refusal }
+
+      const removals = allRemovals.filter((removal) => isDue(removal, time))
       if (removals.length === 0) return status
 
       const deletions = removals
@@ -304,15 +375,19 @@ export const withComponentRemoval = (applyObjects: StepWork): StepWork => ({
       return {
         ...status,
         state: 'todo',
-        reason: `switched off: ${removals.map(({ component }) => component.title).join(', ')}`,
+        reason: `switched off: ${removals.map(describeRemoval).join(', ')}`,
         differences: [...deletions, ...(status.differences ?? [])],
         losses: [...removals.flatMap(({ losses }) => losses), ...(status.losses ?? [])],
       }
     }),
   run: async (ctx, machine) => {
-    for (const removal of await prepareRemovals(ctx, { deletes: true })) {
+    for (const removal of await prepareRemovals(ctx, { deletes: true, time })) {
       await removeComponent(ctx, removal)
     }
     await applyObjects.run(ctx, machine)
   },
 })
+
+/** A step that only removes the components that the cluster file disables. */
+export const removeComponents = (time: RemovalTime): StepWork =>
+  withComponentRemoval({ observe: async () => ({ state: 'done' }), run: async () => {} }, time)

@@ -1,22 +1,41 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+  vi,
+} from 'vitest'
 import { findBinaries } from '../../../../src/bundle/ready.js'
 import { defaults } from '../../../../src/config/defaults.js'
 import { findRelease } from '../../../../src/features/addons/client.js'
 import { describeUnreadyAddons } from '../../../../src/features/addons/observe.js'
+import { contributeAddons } from '../../../../src/features/addons/operate/scope.js'
 import { reconcileCharts } from '../../../../src/features/addons/steps/charts.js'
 import { withComponentRemoval } from '../../../../src/features/addons/steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../../../src/features/addons/steps/sets.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
+import { buildStepTree } from '../../../../src/operate/change/contribution.js'
+import { writeApplied } from '../../../../src/operate/state/applied.js'
+import { getStateDir } from '../../../../src/operate/state/state.js'
+import { expandStages } from '../../../../src/plan/expand.js'
+import { planSteps, runSteps } from '../../../../src/run/runner.js'
 import { declareObjects } from '../../../../src/steps/cluster-objects.js'
+import { bindSteps } from '../../../../src/steps/work.js'
 import { ApiServer } from '../../../client/support/api-server.js'
 import { EtcdCluster } from '../../../client/support/etcd-cluster.js'
 import { demo } from '../../../demo.js'
 import { findHelm } from '../../../in-use/helm.js'
 import { killChildProcess } from '../../../kill-child.js'
+import { buildChangeRecord } from '../../../operate/state-root.js'
+import { bootstrap } from '../../../plan/bootstrap.js'
 import { catchProblem, createAddonContext, objects } from '../support/addons.js'
 
 const { claim, configMap, crd, deployment, namespace, widget } = objects
@@ -405,6 +424,193 @@ describe('a component that is disabled', () => {
 
     for (const work of order) await run(work, withoutDns, {}, { acceptLoss: true })
     expect(await getUid(service)).toBeUndefined()
+  })
+
+  describe('in one change with an add-on', () => {
+    const withoutProxy = { ...enabled, kubeProxy: { enabled: false } }
+    const withoutMetallb = { ...enabled, loadBalancer: undefined }
+    const daemonSet = { ...deployment, kind: 'DaemonSet' }
+    const speaker = withName(daemonSet, 'speaker', 'metallb-system')
+
+    /** The steps of `apply` that change objects, with their real dependencies. */
+    const buildSteps = async (cluster, addons, recorded = enabled) => {
+      const context = ctx({}, withAddons(cluster, addons, { acceptLoss: true }))
+      const state = getStateDir(demo.name, 'hosts', dir)
+      mkdirSync(state.dir, { recursive: true })
+      await writeApplied(state, buildChangeRecord(recorded))
+
+      const session = { cluster: context.cluster, state, ctx: context }
+      const tree = buildStepTree([...bootstrap, await contributeAddons(session, { addons: 'all' })])
+      const noWork = { observe: async () => ({ state: 'done' }) }
+      return bindSteps(expandStages(context.cluster, tree.stages), context, ({ phase }) =>
+        /^(addons\/|cluster\/objects)/.test(phase) ? tree.work[phase] : noWork,
+      )
+    }
+
+    const change = async (...args) => {
+      const options = { emit: () => {}, nowMs: () => 0 }
+      const { results } = await runSteps(await buildSteps(...args), options)
+      return Object.fromEntries(results.map(({ step, outcome }) => [step, outcome]))
+    }
+
+    const planObjects = async (...args) =>
+      (await planSteps(await buildSteps(...args))).find(({ id }) => id === 'cluster/objects')
+
+    const unready = (object = deployment) => ({ ...manifest(object), timeoutSeconds: 2 })
+
+    it.each([
+      ['CoreDNS', withoutDns, coredns],
+      ['kube-proxy', withoutProxy, withName(daemonSet, 'kube-proxy', 'kube-system')],
+      ['MetalLB', withoutMetallb, speaker],
+    ])(
+      '%s is deleted after the add-on is ready, and before the checks',
+      async (_, file, object) => {
+        expect(await change(file, unready())).toMatchObject({
+          'addons/manifests': 'failed',
+          'claims/hold': 'not-run',
+        })
+        expect(await getUid(object)).toBeDefined()
+
+        // No controller deletes a namespace here, so this one has to stay for the next test.
+        const addons = manifest(web(), configMap('own', 'x', 'metallb-system'))
+        expect(await change(file, addons)).toMatchObject({ 'claims/hold': 'done' })
+        expect(await getUid(object)).toBeUndefined()
+      },
+    )
+
+    it('waits for a chart too, also if another command has recorded the file', async () => {
+      const [release] = chart('dns', [deployment]).charts
+      const addons = { charts: [{ ...release, wait: true }], timeoutSeconds: 2 }
+
+      expect(await change(withoutDns, addons, withoutDns)).toMatchObject({
+        'addons/charts': 'failed',
+      })
+      expect(await getUid(coredns)).toBeDefined()
+    })
+
+    it('lets no add-on delay the checks once it is gone', async () => {
+      await change(withoutDns, {})
+
+      expect(await change(withoutDns, unready(), withoutDns)).toMatchObject({
+        'addons/manifests': 'failed',
+        'claims/hold': 'done',
+      })
+    })
+
+    it('is deleted first if the add-on needs its host port, and the plan says so', async () => {
+      const containers = [{ name: 'web', image: 'web', ports: [{ containerPort: 7946 }] }]
+      const template = { ...deployment.spec.template, spec: { hostNetwork: true, containers } }
+      const own = { ...deployment, spec: { ...deployment.spec, template } }
+      const addons = {
+        ...manifest(own, configMap('own', 'x', 'metallb-system')),
+        timeoutSeconds: 2,
+      }
+
+      expect((await planObjects(withoutMetallb, addons)).reason).toMatch(
+        /MetalLB \(before .* web needs the host port 7946\/TCP/,
+      )
+
+      await change(withoutMetallb, addons)
+      expect(await getUid(speaker)).toBeUndefined()
+    })
+
+    it('gives its Service only to a replacement with a ready pod', async () => {
+      const startPod = async (name, labels) => {
+        const pod = {
+          apiVersion: 'v1',
+          kind: 'Pod',
+          metadata: { name, namespace: 'kube-system', labels },
+          spec: deployment.spec.template.spec,
+        }
+        await server.client.create(pod)
+
+        const path = await server.client.getObjectPath(pod)
+        const conditions = [{ type: 'Ready', status: 'True' }]
+        await server.client.patch(`${path}/status`, { status: { conditions } })
+        onTestFinished(() => server.client.delete(path))
+      }
+
+      const { selector, clusterIP } = (await find(service)).spec
+      const withAddress = {
+        ...withName(replacement, 'own', 'kube-system'),
+        spec: { ...replacement.spec, clusterIP },
+      }
+
+      const listRefusals = async () => [
+        (await planObjects(withoutDns, manifest(replacement))).problem?.code,
+        (await planObjects(withoutDns, manifest(withAddress))).problem?.code,
+      ]
+
+      // While CoreDNS is down, the replacement may be the repair.
+      expect(await listRefusals()).toEqual([undefined, undefined])
+
+      await startPod('built-in', selector)
+      expect(await listRefusals()).toEqual(['Q4547', 'Q4547'])
+
+      await startPod('own', replacement.spec.selector)
+      expect(await listRefusals()).toEqual([undefined, undefined])
+
+      const uid = await getUid(service)
+      await change(withoutDns, manifest(replacement))
+      expect([await getUid(service), await getUid(coredns)]).toEqual([uid, undefined])
+      await change(withoutDns, {})
+    })
+  })
+})
+
+describe('a Secret that leaves a chart', () => {
+  const secret = (name, stringData, annotations = {}) =>
+    `apiVersion: v1\nkind: Secret\nmetadata: ${JSON.stringify({ name, annotations })}\n` +
+    `stringData: { ${stringData} }`
+
+  const password = 'password: {{ randAlphaNum 16 | quote }}'
+
+  const withValues = ({ charts: [release] }, values) => ({ charts: [{ ...release, values }] })
+
+  it('needs permission if the chart has generated its value', async () => {
+    await apply(chart('db', [secret('login', `user: admin, ${password}`), configMap('rest')]))
+
+    for (const addons of [{}, chart('db', [configMap('rest')])]) {
+      expect((await plan(addons)).losses).toEqual([
+        'Secret default/login: what the chart has generated (password)',
+      ])
+      expect((await catchProblem(apply(addons))).code).toBe(problemCodes['addon-removal-loses'])
+    }
+    expect(await getUid(objects.secret(''))).toBeDefined()
+
+    await apply({}, { acceptLoss: true })
+    expect(await getUid(objects.secret(''))).toBeUndefined()
+  })
+
+  it('needs it if a subchart has, or if the value is part of a longer one', async () => {
+    const parent = chart('db', [configMap('rest')])
+    const [{ path }] = chart('child', [secret('login', 'url: "db://a:{{ uuidv4 }}@db"')]).charts
+    cpSync(path, join(parent.charts[0].path, 'charts/child'), { recursive: true })
+    await apply(parent)
+
+    expect((await plan({})).losses).toEqual([expect.stringContaining('generated (url)')])
+  })
+
+  it('needs none if it is kept, a certificate, or comes from the values', async () => {
+    const secrets = [
+      secret('kept', password, { 'helm.sh/resource-policy': 'keep' }),
+      secret('given', 'password: {{ .Values.word | default (randAlphaNum 16) | quote }}'),
+      secret('url', 'url: "db://admin:{{ .Values.word }}@{{ .Release.Name }}:5432"'),
+      '{{ $ca := genCA "db" 1 }}',
+      secret('tls', 'crt: {{ quote $ca.Cert }}, key: {{ quote $ca.Key }}'),
+    ]
+    await apply(withValues(chart('db', secrets), { word: 's3cr3t-of-mine' }))
+
+    expect(await plan({})).toMatchObject({
+      deleted: ['given', 'url', 'tls'].map((name) => `Secret default/${name}`),
+      losses: [],
+    })
+  })
+
+  it('needs none if the chart computes it without chance', async () => {
+    await apply(chart('db', [secret('login', 'digest: {{ sha256sum "x" | quote }}')]))
+
+    expect(await plan({})).toMatchObject({ deleted: ['Secret default/login'], losses: [] })
   })
 })
 
