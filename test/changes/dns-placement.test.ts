@@ -92,8 +92,13 @@ it('it stays there if the pods of the uncordoned worker reach nothing', async ()
   await lab.ok(['machine', 'drain', 'w-1', file])
   await expect.poll(listDnsNodes).toEqual(['cp-1', 'w-2'])
 
-  const chain = 'chain forward { type filter hook forward priority 0; policy drop; }'
-  await lab.ssh(file, 'w-1', `printf 'table ip broken {\\n${chain}\\n}\\n' | nft -f -`)
+  // quorate opens the forward hook of a host's firewall, but not this one.
+  const rules = [
+    'add table ip broken',
+    'add chain ip broken pods { type filter hook prerouting priority -300; }',
+    'add rule ip broken pods ip saddr 10.244.31.0/24 ip daddr != 10.99.0.31 drop',
+  ]
+  await lab.ssh(file, 'w-1', rules.map((rule) => `nft '${rule}'`).join(' && '))
   const { err } = await lab.ok(['machine', 'uncordon', 'w-1', file])
 
   expect(await listDnsNodes()).toEqual(['cp-1', 'w-2'])
