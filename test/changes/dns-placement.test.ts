@@ -88,6 +88,27 @@ it('a replica runs on the control plane while a worker is drained', async () => 
   expect(await listDnsNodes()).toEqual(workers)
 })
 
+it('it stays there if the pods of the uncordoned worker reach nothing', async () => {
+  await lab.ok(['machine', 'drain', 'w-1', file])
+  await expect.poll(listDnsNodes).toEqual(['cp-1', 'w-2'])
+
+  // quorate opens the forward hook of a host's firewall, but not this one.
+  const rules = [
+    'add table ip broken',
+    'add chain ip broken pods { type filter hook prerouting priority -300; }',
+    'add rule ip broken pods ip saddr 10.244.31.0/24 ip daddr != 10.99.0.31 drop',
+  ]
+  await lab.ssh(file, 'w-1', rules.map((rule) => `nft '${rule}'`).join(' && '))
+  const { err } = await lab.ok(['machine', 'uncordon', 'w-1', file])
+
+  expect(await listDnsNodes()).toEqual(['cp-1', 'w-2'])
+  expect(err).toMatch(/CoreDNS\s+stays\s+on\s+cp-1:\s+the\s+check\s+workload/)
+
+  await lab.ssh(file, 'w-1', 'nft delete table ip broken')
+  await lab.ok(['up', file])
+  expect(await listDnsNodes()).toEqual(workers)
+})
+
 it('it returns to a worker that has rebooted', async () => {
   await lab.ok(['machine', 'reboot', 'w-2', file])
 
