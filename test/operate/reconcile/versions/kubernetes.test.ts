@@ -108,6 +108,7 @@ it('an upgrade does not leave a kubelet more than three minor versions behind', 
   expect(await validate('v1.33.5')).toEqual([])
 })
 
+/** Use it on hosts. A dry run in a lab also requires root, free memory and a free subnet. */
 const preview = (change) =>
   captureDryRunPlan(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
 
@@ -172,7 +173,9 @@ describe('a new file for an older cluster', () => {
   }
 
   it('is refused by commands that would upgrade the cluster as a side effect', async () => {
-    const file = await recordOldCluster('lab')
+    fakeHosts(ownedBy(await recordServing(cluster)))
+    const file = await recordOldCluster('hosts')
+    const newWorker = { machines: [{ name: 'w-9', address: '10.99.0.39' }] }
     const commandOptions = { ...startRun(), ...options, source: 'auto' } as const
     const survivingData = {
       cluster: cluster.name,
@@ -186,7 +189,7 @@ describe('a new file for an older cluster', () => {
 
     const commands = {
       'machine add': async () =>
-        applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), commandOptions),
+        applyMachineChange(await prepareAdd(file, newWorker), commandOptions),
       'machine remove': async () =>
         applyMachineChange(await prepareRemove(file, ['w-2']), commandOptions),
       'machine replace': async () =>
@@ -204,16 +207,15 @@ describe('a new file for an older cluster', () => {
     expect(readFileSync(file, 'utf8')).toBe(text)
 
     writeFileSync(file, text.replace(next, old))
-    expect(
-      (await preview(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals,
-    ).toEqual([])
+    expect((await preview(await prepareAdd(file, newWorker))).refusals).toEqual([])
   })
 
   it('does not stop these commands while an interrupted upgrade continues', async () => {
-    const file = await recordOldCluster('lab')
+    fakeHosts(ownedBy(await recordServing(cluster)))
+    const file = await recordOldCluster('hosts')
     const versionChange = { from: old, to: next, ended: false }
     await writeIntended(
-      getStateDir(cluster.name, 'lab'),
+      getStateDir(cluster.name, 'hosts'),
       buildChangeRecord(cluster, { generation: 2, versionChange }),
     )
 
