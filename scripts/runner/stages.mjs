@@ -2,7 +2,7 @@
 import { projectOf } from './projects.mjs'
 
 /** These tests upgrade from the previous minor version, which has to be compiled. */
-const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map(
+const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings', 'under-load'].map(
   (name) => `test/changes/${name}.test.ts`,
 )
 
