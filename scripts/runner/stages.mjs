@@ -2,9 +2,14 @@
 import { projectOf } from './projects.mjs'
 
 /** These tests upgrade from the previous minor version, which has to be compiled. */
-const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings', 'under-load'].map(
-  (name) => `test/changes/${name}.test.ts`,
-)
+const upgradeFiles = [
+  'hosted',
+  'in-use-upgrade',
+  'metrics',
+  'settings',
+  'under-load',
+  'unfinished-upgrade',
+].map((name) => `test/changes/${name}.test.ts`)
 
 const operatorsFile = 'test/years/second-operator.test.ts'
 
