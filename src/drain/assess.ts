@@ -20,7 +20,7 @@ import {
   toEvictionProblem,
 } from './blocked-evictions.js'
 import { findEvictionBlocker } from './budgets.js'
-import { isDeletedBeforeReboot } from './daemon-pods.js'
+import { findDaemonPodFate } from './daemon-pod-fate.js'
 import { findDataLoss } from './data-losses.js'
 import {
   type Destinations,
@@ -37,16 +37,8 @@ import { type DrainIntent, returnsToService } from './intent.js'
 import { endsJob } from './jobs.js'
 import { EvictionLedger } from './ledger.js'
 import { predictLosses } from './losses.js'
-import {
-  buildRecreationLoss,
-  findDaemonPodBlocker,
-  findRecreationLoss,
-  isOnlyReadyPod,
-  isUpdatedByReboot,
-  listVictims,
-  type Victim,
-} from './pod-losses.js'
-import { corednsName, getNodeName, isMovable } from './pods.js'
+import { buildRecreationLoss, findRecreationLoss, listVictims, type Victim } from './pod-losses.js'
+import { corednsName, getNodeName, isApplicationDaemonPod, isMovable } from './pods.js'
 import { rehearseEvictions } from './rehearsal.js'
 import { chooseRestarts, type RestartChoice } from './restart-candidates.js'
 import { returnsWithOtherImages } from './revisions.js'
@@ -130,18 +122,11 @@ const assessPod = (pod: Pod, assessment: DrainAssessment, intent: Intent): void 
   else assessment.podsToEvict.push(pod)
 }
 
-/**
- * A reboot leaves the pod of a DaemonSet in place if it would not return as it is. That includes
- * the pod at which a rollout is stuck: without it, the rollout would continue on another node.
- */
 const assessDaemonPod = (pod: Pod, assessment: DrainAssessment, { evidence }: Intent): void => {
-  const blocker = findDaemonPodBlocker(pod, assessment.state, evidence)
-  if (!blocker) return
+  const { stays, lossReason } = findDaemonPodFate(pod, assessment.state, evidence)
 
-  assessment.kept.add(podName(pod))
-  if (isOnlyReadyPod(pod, assessment.state) || isUpdatedByReboot(pod, assessment.state)) {
-    assessment.losses.push(buildRecreationLoss(pod, blocker))
-  }
+  if (stays) assessment.kept.add(podName(pod))
+  if (lossReason) assessment.losses.push(buildRecreationLoss(pod, lossReason))
 }
 
 /** Whether a pod that an eviction waits for will not become ready, whatever the command does. */
@@ -283,7 +268,7 @@ export const assessWorkloads = (
     if (!restarts.has(getApplicationName(pod))) assessPod(pod, assessment, intent)
   }
 
-  const daemonPods = kind === 'reboot' ? pods.filter(isDeletedBeforeReboot) : []
+  const daemonPods = kind === 'reboot' ? pods.filter(isApplicationDaemonPod) : []
   for (const pod of daemonPods) assessDaemonPod(pod, assessment, intent)
 
   assessEvictions(assessment, intent)

@@ -44,6 +44,7 @@ export interface Controller extends KubernetesObject {
     currentRevision?: string
     updateRevision?: string
     failed?: number
+    conditions?: { type: string; reason?: string; message?: string }[]
   }
 }
 

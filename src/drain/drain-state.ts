@@ -17,12 +17,16 @@ interface Lease extends KubernetesObject {
   spec?: { holderIdentity?: string }
 }
 
+interface Quota extends KubernetesObject {
+  status?: Partial<Record<'hard' | 'used', Record<string, string>>>
+}
+
 /** The objects that decide whether a second copy of a pod is useful, and safe. */
 interface Surroundings {
   services: readonly Service[]
   networkPolicies: readonly NetworkPolicy[]
   leases: readonly Lease[]
-  quotas: readonly KubernetesObject[]
+  quotas: readonly Quota[]
 }
 
 /** Everything from which a drain is assessed. */
@@ -40,7 +44,7 @@ const readSurroundings = async (client: NodeClient): Promise<Surroundings> => {
     list<Service>('/api/v1/services'),
     list<NetworkPolicy>('/apis/networking.k8s.io/v1/networkpolicies'),
     list<Lease>('/apis/coordination.k8s.io/v1/leases'),
-    list<KubernetesObject>('/api/v1/resourcequotas'),
+    list<Quota>('/api/v1/resourcequotas'),
   ])
 
   return { services, networkPolicies, leases, quotas }

@@ -13,7 +13,8 @@ import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { isDeletedBeforeReboot } from './daemon-pods.js'
 import { type DrainState, getReplicas, isSingleReplica } from './drain-state.js'
 import type { DrainKind } from './intent.js'
-import { getNodeName, isMovable } from './pods.js'
+import { findMissingReference, type PodTemplate } from './pod-references.js'
+import { getNodeName, isApplicationDaemonPod, isMovable } from './pods.js'
 import { testRecreation } from './recreation.js'
 import { requestRestart } from './rolling-restart.js'
 import { findSecondCopyObstacle } from './second-copy.js'
@@ -23,6 +24,8 @@ import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
 export interface Evidence {
   /** Why it could not start. */
   blocker?: string | undefined
+  /** What the present pod of a DaemonSet needs to start again after a reboot, and is gone. */
+  missingReference?: string | undefined
   /** The webhook that must admit it, and that only the current pod serves. */
   webhook?: string | undefined
   /** Why it cannot start while the current pod runs. */
@@ -34,17 +37,28 @@ export type EvidenceMap = Map<string, Evidence>
 
 const parallelApplications = 16
 
-/** Whether a drain of this kind deletes the pod, and its controller is to replace it. */
-export const needsReplacement = (pod: Pod, kind: DrainKind): boolean =>
+/** Whether a drain of this kind stops the pod, and it is expected to return. */
+const mustReturn = (pod: Pod, kind: DrainKind): boolean =>
   isServing(pod) &&
   getControllerRef(pod) !== undefined &&
-  (isMovable(pod) || (kind === 'reboot' && isDeletedBeforeReboot(pod)))
+  (isMovable(pod) || (kind === 'reboot' && isApplicationDaemonPod(pod)))
+
+const testDaemonSet = async (client: NodeClient, pod: Pod): Promise<Evidence> => {
+  const { namespace = 'default' } = pod.metadata
+
+  return {
+    blocker: isDeletedBeforeReboot(pod) ? (await testRecreation(client, pod)).blocker : undefined,
+    missingReference: await findMissingReference(client, namespace, pod as object as PodTemplate),
+  }
+}
 
 const testApplication = async (
   client: NodeClient,
   pod: Pod,
   state: DrainState,
 ): Promise<Evidence> => {
+  if (!isMovable(pod)) return testDaemonSet(client, pod)
+
   const replicas = getReplicas(state, pod)
   const deployment = isSingleReplica(replicas) ? replicas.controller : undefined
   const mayRestart = deployment && !findSecondCopyObstacle(pod, deployment, state)
@@ -69,7 +83,7 @@ export const addDryRuns = async (
   kind: DrainKind,
   evidence: EvidenceMap,
 ): Promise<void> => {
-  const pods = state.pods.filter((pod) => getNodeName(pod) === node && needsReplacement(pod, kind))
+  const pods = state.pods.filter((pod) => getNodeName(pod) === node && mustReturn(pod, kind))
   const untested = new Map(pods.map((pod) => [getApplicationName(pod), pod]))
   for (const application of evidence.keys()) untested.delete(application)
   if (untested.size === 0) return

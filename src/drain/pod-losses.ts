@@ -15,7 +15,6 @@ import { type DrainState, getReplicas } from './drain-state.js'
 import type { EvidenceMap } from './dry-runs.js'
 import { countEssentialPods } from './eviction-rules.js'
 import { getNodeName } from './pods.js'
-import { returnsUnproven } from './revisions.js'
 import type { Preemption } from './victims.js'
 
 const describePod = (pod: Pod): Record<'application' | 'pod' | 'namespace', string> => ({
@@ -45,33 +44,8 @@ export const findRecreationLoss = (pod: Pod, evidence: EvidenceMap): Loss | unde
   return { loses: 'replica', application, problem: cause }
 }
 
-/** Why the pod of a DaemonSet would not return as it is. */
-export const findDaemonPodBlocker = (
-  pod: Pod,
-  state: DrainState,
-  evidence: EvidenceMap,
-): string | undefined => {
-  const isUnproven = returnsUnproven(pod, getReplicas(state, pod))
-  const changedTemplate = 'it would use a changed template, with which no pod is ready'
-
-  return (
-    evidence.get(getApplicationName(pod))?.blocker ?? (isUnproven ? changedTemplate : undefined)
-  )
-}
-
 export const isOnlyReadyPod = (pod: Pod, state: DrainState): boolean =>
   isServing(pod) && getReplicas(state, pod).pods.filter(isServing).length === 1
-
-/**
- * Whether leaving the pod of a DaemonSet in place does not save it. A rolling update replaces an
- * outdated pod as soon as it is not ready, as after a reboot, whatever its maxUnavailable.
- */
-export const isUpdatedByReboot = (pod: Pod, state: DrainState): boolean => {
-  const replicas = getReplicas(state, pod)
-  const isRolling = replicas.controller?.spec?.updateStrategy?.type === 'RollingUpdate'
-
-  return isRolling && isServing(pod) && returnsUnproven(pod, replicas)
-}
 
 /** An application whose ready pods make room for a pod of the drained node. */
 export interface Victim {

@@ -1,4 +1,5 @@
 import {
+  getApplicationName,
   getControllerRef,
   isFinished,
   isMirrorPod,
@@ -44,3 +45,8 @@ export const deletePodsInSequence = async (
 }
 
 export const getNodeName = ({ spec }: Pod): string => spec?.nodeName ?? ''
+
+/** A reboot has its own checks for kube-proxy. */
+export const isApplicationDaemonPod = (pod: Pod): boolean =>
+  getControllerRef(pod)?.kind === 'DaemonSet' &&
+  getApplicationName(pod) !== 'DaemonSet kube-system/kube-proxy'

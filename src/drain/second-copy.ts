@@ -1,5 +1,6 @@
 // Decides from the objects of the cluster whether a single replica may run twice for a moment.
 
+import { parseMilliValue } from '../base/quantity.js'
 import { cordonTaint } from '../client/kubernetes-node.js'
 import {
   getControllerRef,
@@ -107,6 +108,17 @@ const findLeaseObstacle = ({ metadata }: Pod, { leases }: DrainState): string | 
   return lease && `it holds the Lease ${lease.metadata.name}`
 }
 
+/** The dry run of a pod does not show this. */
+const findQuotaObstacle = ({ metadata }: Pod, { quotas }: DrainState): string | undefined => {
+  const resource = 'count/replicasets.apps'
+  const isFull = quotas.some(({ metadata: { namespace }, status: { hard, used } = {} }) => {
+    if (namespace !== metadata.namespace || hard?.[resource] === undefined) return false
+    return parseMilliValue(used?.[resource]) >= parseMilliValue(hard[resource])
+  })
+
+  return isFull ? 'its ResourceQuota has no room for another ReplicaSet' : undefined
+}
+
 /**
  * Why the replacement of a Deployment's only pod does not start first. Undefined if it may. Whether
  * the second pod fits, and whether the cluster admits it, is tested elsewhere.
@@ -120,4 +132,5 @@ export const findSecondCopyObstacle = (
   findPodObstacle(pod, deployment.spec?.template ?? pod, state) ??
   findSelectorObstacle(pod, state) ??
   findBudgetObstacle(pod, state) ??
-  findLeaseObstacle(pod, state)
+  findLeaseObstacle(pod, state) ??
+  findQuotaObstacle(pod, state)

@@ -55,6 +55,7 @@ describe('the single replica of a Deployment', () => {
   const avoidsOwnZone = {
     affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [ownZone] } },
   }
+  const oneSet = { 'count/replicasets.apps': '1' }
   const revision = { 'pod-template-hash': 'abc' }
 
   it.each([
@@ -91,6 +92,7 @@ describe('the single replica of a Deployment', () => {
     ['no Service selects it', {}, { services: [inShop('other', { selector: { app: 'other' } })] }],
     ['it is selected by', {}, { services: [inShop('app', { selector: revision })] }],
     ['it holds the Lease', {}, { leases: [inShop('leader', { holderIdentity: 'app-0_17' })] }],
+    ['its ResourceQuota', {}, { quotas: [inShop('team', {}, { hard: oneSet, used: oneSet })] }],
     ['no node has room', { pod: avoidsOwnZone }],
   ])('is evicted, and announced as down because %s', (cause, fields, objects) => {
     const reason = expect.stringContaining(`is down for its start time, because ${cause}`)
@@ -366,5 +368,14 @@ it('a reboot leaves the pod of a DaemonSet with an unproven template, unless tha
     codes: [],
     kept: [],
     disruptions: [{ effect: 'down' }],
+  })
+})
+
+it('a reboot does not complete the deletion of the claim of a DaemonSet', () => {
+  const agent = application('DaemonSet', ['w-1'], { pod: claiming('logs') })
+
+  expect(assess(agent, { claims: { logs: { isTerminating: true } } })).toMatchObject({
+    codes: [],
+    kept: ['shop/app-0'],
   })
 })

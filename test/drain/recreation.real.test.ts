@@ -22,7 +22,13 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
      */
     const createApplication = async (
       namespace,
-      { spec = {}, kind = 'ReplicaSet', more: controllerSpec = {}, replicas = 1 } = {},
+      {
+        spec = {},
+        podSpec = {},
+        kind = 'ReplicaSet',
+        more: controllerSpec = {},
+        replicas = 1,
+      } = {},
     ) => {
       await create('Namespace', undefined, namespace)
       await create('ServiceAccount', namespace, 'default')
@@ -36,6 +42,18 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         'apps/v1',
       )
 
+      // As the controller would, so that the pods count as up to date.
+      if (kind === 'DaemonSet') {
+        const status = {
+          observedGeneration: 1,
+          updatedNumberScheduled: replicas,
+          desiredNumberScheduled: replicas,
+        }
+        await server.client.patch(`/apis/apps/v1/namespaces/${namespace}/daemonsets/web/status`, {
+          status,
+        })
+      }
+
       const ownerReferences = [
         { apiVersion: 'apps/v1', kind, name: 'web', uid: metadata.uid, controller: true },
       ]
@@ -43,7 +61,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       for (let i = 0; i < replicas; i++) {
         const pod = {
           metadata: { name: `web-${i}`, namespace, labels, ownerReferences },
-          spec: { nodeName: namespace, containers: [container] },
+          spec: { nodeName: namespace, containers: [container], ...podSpec },
         }
         await vi.waitFor(() => create('Pod', namespace, '', pod), waitOptions)
 
@@ -217,6 +235,26 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       expect(await findLosses(namespace)).toEqual([])
       expect(await server.client.get(path)).toEqual(complete)
     })
+
+    it.each([
+      ['deletes', 'deleted-agent', []],
+      ['leaves', 'tolerant-agent', [{ operator: 'Exists' }]],
+    ])(
+      'include the pod of a DaemonSet that a reboot %s, if its Secret is gone',
+      async (_, namespace, tolerations) => {
+        const spec = { tolerations, volumes: [{ name: 'login', secret: { secretName: 'login' } }] }
+        await createApplication(namespace, { kind: 'DaemonSet', spec, podSpec: spec, replicas: 2 })
+
+        const findRebootLosses = async () =>
+          (await assessDrain(createContext(), namespace, { kind: 'reboot' })).losses
+        expect(await findRebootLosses()).toMatchObject([
+          { problem: { data: { reason: 'the Secret login does not exist' } } },
+        ])
+
+        await create('Secret', namespace, 'login')
+        expect(await findRebootLosses()).toEqual([])
+      },
+    )
 
     it('are found behind a webhook that does not respond', async () => {
       await createApplication('closed')

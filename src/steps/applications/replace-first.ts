@@ -25,7 +25,7 @@ import {
   undoRestart,
 } from '../../drain/rolling-restart.js'
 import { optOutAnnotation } from '../../drain/second-copy.js'
-import { baseStartMs } from '../../drain/start-time.js'
+import { baseStartMs, getDeclaredStartMs, getUnreadySinceMs } from '../../drain/start-time.js'
 import { type PodFailure, trackStuckPods } from '../../drain/stuck-pods.js'
 import { readWorkloadFailures } from '../../observe/pod-failures.js'
 import type { StepContext } from '../context.js'
@@ -81,6 +81,24 @@ const describeFailures = (failures: readonly PodFailure[]): string => {
   return describePodFailures(failures) + (mayWaitForOldPod ? advice : '')
 }
 
+/** The message of the Deployment's condition with this reason. A completed rollout clears both. */
+const findReport = (
+  { status }: Controller,
+  reason: 'ProgressDeadlineExceeded' | 'ReplicaSetCreateError',
+): string | undefined =>
+  status?.conditions?.find((condition) => condition.reason === reason)?.message
+
+/** A pod that is still pulling its images, or is within the time of its probes, may take longer. */
+const hasMissedOwnDeadline = (deployment: Controller, failures: readonly PodFailure[]): boolean => {
+  const isExcused = ({ pod }: PodFailure): boolean =>
+    pod !== undefined &&
+    (pod.status?.phase === 'Pending' ||
+      Date.now() - getUnreadySinceMs(pod) < getDeclaredStartMs(pod))
+
+  const isExceeded = findReport(deployment, 'ProgressDeadlineExceeded') !== undefined
+  return isExceeded && failures.length > 0 && !failures.some(isExcused)
+}
+
 const waitForReplacement = (
   ctx: Context,
   pod: Pod,
@@ -107,7 +125,9 @@ const waitForReplacement = (
 
     const minReadyMs = (deployment.spec?.minReadySeconds ?? 0) * 1000
     limitMs = getTimeLimitMs({ workload: deployment, failures }) + minReadyMs
-    return findStuck(failures).length > 0 || clock.nowMs() - progressMs > limitMs
+    const isLate =
+      clock.nowMs() - progressMs > limitMs || hasMissedOwnDeadline(deployment, failures)
+    return findStuck(failures).length > 0 || isLate
   }
 
   const inspect = async (client: NodeClient): Promise<RestartOutcome | undefined> => {
@@ -119,6 +139,10 @@ const waitForReplacement = (
       return { state: 'refused', reason: 'its restart was reverted' }
     }
     if (!isRestartOf(deployment, pod)) return { state: 'outdated' }
+
+    const rejection = findReport(deployment, 'ReplicaSetCreateError')
+    if (rejection)
+      return { state: 'refused', reason: `the cluster rejects its restart: ${rejection}` }
 
     const isFinal = await hasFailed(client, deployment)
     return isFinal ? { state: 'failed', reason: describeFailures(failures) } : undefined
@@ -200,7 +224,7 @@ const restart = async (
       (await queryApiServer(ctx, (client) => begin(client, pod, controller))) ??
       (await waitForReplacement(ctx, pod, deadlineMs))
 
-    if (isFailure(outcome)) await undo(ctx, pod)
+    if (isFailure(outcome) || outcome.state === 'refused') await undo(ctx, pod)
     return outcome
   } catch (error) {
     await undo(ctx, pod).catch((undoError: unknown) => {
