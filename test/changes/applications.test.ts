@@ -1,4 +1,4 @@
-import { afterEach, beforeAll, expect, it } from 'vitest'
+import { afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-applications'
@@ -160,6 +160,40 @@ it('undoes a restart whose pod cannot start, and otherwise moves the only replic
   await expectExit(0, 'uncordon w-1')
   expect(await kubectl('get pods -o jsonpath={..nodeName}')).toBe('w-2')
   expect((await kubectl('get replicasets -o name')).trim().split('\n')).toHaveLength(1)
+})
+
+it('gives up a restart at the deadline of its Deployment, and evicts if it is rejected', async () => {
+  const container = {
+    args: ['netexec', '--http-port=$(PORT)'],
+    envFrom: [{ configMapRef: { name: 'lock' } }],
+    readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1 },
+  }
+  await kubectl('create configmap lock --from-literal=PORT=8080')
+  await deploy('lock', { container })
+  await kubectl('create service clusterip lock --tcp=80')
+  await kubectl('rollout status deployment/lock')
+  await kubectl('patch deployment lock -p {"spec":{"progressDeadlineSeconds":10}}')
+
+  await kubectl('patch configmap lock -p {"data":{"PORT":"8082"}}')
+  expect(await expectExit(1, 'drain w-1 --timeout 150')).toMatch(/Q4421.*not ready.*drain=evict/)
+  expect(await kubectl('get pods -o jsonpath={..nodeName}')).toContain('w-1')
+
+  const group = 'admissionregistration.k8s.io/v1'
+  const rule = { apiGroups: ['apps'], apiVersions: ['v1'], resources: ['replicasets'] }
+  await create(group, 'ValidatingAdmissionPolicy', 'freeze', {
+    matchConstraints: { resourceRules: [{ ...rule, operations: ['CREATE'] }] },
+    validations: [{ expression: 'false', message: 'no releases today' }],
+  })
+  await create(group, 'ValidatingAdmissionPolicyBinding', 'freeze', {
+    policyName: 'freeze',
+    validationActions: ['Deny'],
+  })
+  onTestFinished(async () => void (await kubectl('delete validatingadmissionpolicybinding freeze')))
+
+  await kubectl('patch configmap lock -p {"data":{"PORT":"8080"}}')
+  expect(await expectExit(0, 'drain w-1')).toMatch(/lock is down for its start.*no releases today/)
+  expect(await kubectl('get deployment lock -o jsonpath={.spec}')).not.toContain('restarted-at')
+  await expectExit(0, 'uncordon w-1')
 })
 
 it('leaves pods that would not return as they are on a rebooting node', async () => {

@@ -242,7 +242,11 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     ])(
       'include the pod of a DaemonSet that a reboot %s, if its Secret is gone',
       async (_, namespace, tolerations) => {
-        const spec = { tolerations, volumes: [{ name: 'login', secret: { secretName: 'login' } }] }
+        const spec = {
+          tolerations,
+          automountServiceAccountToken: false,
+          volumes: [{ name: 'login', secret: { secretName: 'login' } }],
+        }
         await createApplication(namespace, { kind: 'DaemonSet', spec, podSpec: spec, replicas: 2 })
 
         const findRebootLosses = async () =>
