@@ -1,6 +1,11 @@
 import type { Taint } from './kubernetes-node.js'
 import { isReady, type KubernetesObject } from './kubernetes-object.js'
-import type { LabelSelector, NodeSelector } from './kubernetes-selector.js'
+import {
+  type LabelSelector,
+  matchesLabelSelector,
+  matchesNodeSelector,
+  type NodeSelector,
+} from './kubernetes-selector.js'
 
 export interface OwnerReference {
   apiVersion: string
@@ -105,6 +110,9 @@ export interface Pod extends KubernetesObject {
 /** The name in the format of kubectl: namespace/name. */
 export const podName = ({ metadata }: Pod): string => `${metadata.namespace}/${metadata.name}`
 
+export const getPodPath = ({ metadata }: KubernetesObject): string =>
+  `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`
+
 export const getControllerRef = ({ metadata }: KubernetesObject): OwnerReference | undefined =>
   ((metadata.ownerReferences ?? []) as OwnerReference[]).find((owner) => owner.controller)
 
@@ -160,6 +168,14 @@ export const findToleration = ({ spec }: Pod, taint: Taint): Toleration | undefi
 
 export const tolerates = (pod: Pod, taint: Taint): boolean =>
   findToleration(pod, taint) !== undefined
+
+/** Whether the nodeSelector and the required node affinity of a pod allow the node. */
+export const isNodeSelected = (node: KubernetesObject, { spec }: Pod): boolean =>
+  matchesLabelSelector({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
+  matchesNodeSelector(
+    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
+    node,
+  )
 
 export const isFinished = ({ status }: Pod): boolean =>
   ['Succeeded', 'Failed'].includes(status?.phase ?? '')

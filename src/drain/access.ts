@@ -24,6 +24,9 @@ export interface ApiAccess<Client extends NodeClient = NodeClient> {
   clock?: Clock
 }
 
+/** Longer than the 34 s that an API server gives the webhooks of a request. */
+export const admissionTimeoutMs = 40_000
+
 const timeoutMs = 30_000
 
 const throwTimeout = (lastError: unknown): never => {

@@ -21,6 +21,7 @@ import {
 import { type DrainKind, returnsToService } from './intent.js'
 import { isOverdue } from './overdue.js'
 import { getNodeName } from './pods.js'
+import { changedTemplate } from './revisions.js'
 import { describePodFailure, type PodFailure } from './stuck-pods.js'
 
 export interface BlockedEviction {
@@ -147,7 +148,7 @@ export const describeBlockedEviction = (eviction: BlockedEviction): string => {
 }
 
 /** An application of which only the leader is ready looks like this, and so does a broken one. */
-export const mayHaveStandbys = ({ cause, failures }: BlockedEviction): boolean =>
+const mayHaveStandbys = ({ cause, failures }: BlockedEviction): boolean =>
   cause === 'last-replica' &&
   failures.some(({ kind, pod }) => kind === 'starting' && pod?.status?.phase === 'Running')
 
@@ -160,8 +161,7 @@ const describeRecreationCause = ({ cause, failures }: BlockedEviction): string =
   if (cause === 'order') return `it creates its pods in order, and ${reasons}`
   if (cause !== 'revision') return reasons
 
-  const reason = 'it would use a changed template, with which no pod is ready'
-  return reasons ? `${reason} (${reasons})` : reason
+  return reasons ? `${changedTemplate} (${reasons})` : changedTemplate
 }
 
 export const toEvictionProblem = (eviction: BlockedEviction, kind: DrainKind): Problem => {

@@ -6,7 +6,7 @@ import { findDataLoss } from './data-losses.js'
 import { type DrainState, getReplicas } from './drain-state.js'
 import type { EvidenceMap } from './dry-runs.js'
 import { isOnlyReadyPod } from './pod-losses.js'
-import { returnsUnproven } from './revisions.js'
+import { changedTemplate, returnsUnproven } from './revisions.js'
 
 export interface DaemonPodFate {
   /** The pod is not deleted before the reboot, because it would not return as it is. */
@@ -14,8 +14,6 @@ export interface DaemonPodFate {
   /** Why the reboot is a loss. */
   lossReason: string | undefined
 }
-
-const changedTemplate = 'it would use a changed template, with which no pod is ready'
 
 /**
  * The pod at which a rollout is stuck stays too: without it, the rollout would continue on another

@@ -4,11 +4,12 @@
 import type { Node } from '../client/kubernetes-node.js'
 import {
   getApplicationName,
+  isNodeSelected,
   listVolumeClaims,
   type Pod,
   podName,
 } from '../client/kubernetes-pod.js'
-import { matchesLabelSelector, matchesNodeSelector } from '../client/kubernetes-selector.js'
+import { matchesNodeSelector } from '../client/kubernetes-selector.js'
 import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
 import { type DrainState, getReplicas } from './drain-state.js'
@@ -26,12 +27,9 @@ const consequences: Readonly<Record<DrainKind, string>> = {
 const canRunElsewhere = (pod: Pod, claim: BoundClaim, state: DrainState): boolean => {
   if (getReplicas(state, pod).controller?.spec?.template?.spec?.nodeName) return false
 
-  const { nodeName, nodeSelector = {}, affinity } = pod.spec ?? {}
-  const nodeAffinity = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+  const nodeName = pod.spec?.nodeName
   const isAllowed = (node: Node): boolean =>
-    matchesLabelSelector({ matchLabels: nodeSelector }, node.metadata.labels) &&
-    matchesNodeSelector(nodeAffinity, node) &&
-    matchesNodeSelector(claim.nodes, node)
+    isNodeSelected(node, pod) && matchesNodeSelector(claim.nodes, node)
 
   return state.nodes.some((node) => node.metadata.name !== nodeName && isAllowed(node))
 }

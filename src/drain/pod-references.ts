@@ -1,5 +1,5 @@
 import { getOrCreate } from '../base/get-or-create.js'
-import type { NodeClient } from './access.js'
+import { admissionTimeoutMs, type NodeClient } from './access.js'
 
 interface Reference {
   name?: string
@@ -78,7 +78,7 @@ const lacksAnyKey = async (client: NodeClient, path: string, keys: string[]): Pr
   const { status, body } = await client.raw('PATCH', `${path}?dryRun=All`, {
     headers: { ...metadataOnly, 'content-type': 'application/json-patch+json' },
     body: keys.map((key) => ({ op: 'move', from: `/data/${key}`, path: `/data/${key}` })),
-    deadlineMs: 40_000,
+    deadlineMs: admissionTimeoutMs,
   })
 
   // An admission policy can respond with the same status, but then gives a cause.

@@ -1,6 +1,7 @@
 import {
   getApplicationName,
   getControllerRef,
+  getPodPath,
   isFinished,
   isMirrorPod,
   isPodTerminating,
@@ -39,8 +40,7 @@ export const deletePodsInSequence = async (
   for (const pod of pods) {
     if (isPodTerminating(pod)) continue
 
-    const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`
-    await queryApiServer(access, (client) => client.delete(path))
+    await queryApiServer(access, (client) => client.delete(getPodPath(pod)))
   }
 }
 

@@ -4,7 +4,7 @@
 import { parseMilliValue } from '../base/quantity.js'
 import { parseApiError } from '../client/kubernetes-error.js'
 import { getControllerRef, type Pod } from '../client/kubernetes-pod.js'
-import type { NodeClient } from './access.js'
+import { admissionTimeoutMs, type NodeClient } from './access.js'
 import type { Controller } from './controllers.js'
 import { findMissingReference, type PodTemplate } from './pod-references.js'
 import { isBelowPartition } from './revisions.js'
@@ -20,9 +20,6 @@ const controllerServiceAccounts: Readonly<Record<string, string>> = {
   'batch/v1 Job': 'job-controller',
   'v1 ReplicationController': 'replication-controller',
 }
-
-/** Longer than the 34 s that an API server gives the webhooks of a request. */
-const admissionTimeoutMs = 40_000
 
 /**
  * Whether a quota refused the pod although its usage is within the limits. An evicted pod frees its

@@ -6,6 +6,9 @@ import type { Controller, Replicas } from './controllers.js'
 
 const revisionLabel = 'controller-revision-hash'
 
+/** Says why a pod `returnsUnproven`. */
+export const changedTemplate = 'it would use a changed template, with which no pod is ready'
+
 const getRevision = ({ metadata }: Pod): string | undefined => metadata.labels?.[revisionLabel]
 
 /** The number at the end of the name of a StatefulSet's pod. */

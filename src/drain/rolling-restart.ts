@@ -6,7 +6,7 @@ import { sha256 } from '../base/sha256.js'
 import { ApiError } from '../client/kubernetes-error.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getControllerRef, isServing, type Pod } from '../client/kubernetes-pod.js'
-import type { NodeClient } from './access.js'
+import { admissionTimeoutMs, type NodeClient } from './access.js'
 import { type Controller, getControllerPath, type Replicas } from './controllers.js'
 
 /** In the pod template: the time of the restart, and the digest of the rest of the template. */
@@ -14,9 +14,6 @@ const restartAnnotation = 'quorate.dev/restarted-at'
 
 /** Not `quorate`, whose fields the next `apply` of an add-on would remove, nor one of kubectl. */
 const manager = 'quorate-drain'
-
-/** Longer than the 34 s that an API server gives the webhooks of a request. */
-const admissionTimeoutMs = 40_000
 
 export const getRestartMark = (pod: Pod | undefined): string | undefined =>
   pod?.metadata?.annotations?.[restartAnnotation]

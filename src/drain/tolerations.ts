@@ -2,7 +2,13 @@
 // soon after the node has become NotReady, and their replacements would start without their data.
 
 import { discardError } from '../base/trace.js'
-import { isPodTerminating, type Pod, podName, type Toleration } from '../client/kubernetes-pod.js'
+import {
+  getPodPath,
+  isPodTerminating,
+  type Pod,
+  podName,
+  type Toleration,
+} from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
 import { listPodsOnNode } from './pods.js'
 
@@ -28,19 +34,20 @@ const readOriginalSeconds = ({ metadata }: Pod): SecondsByKey | undefined => {
 
 const setSeconds = async (
   client: NodeClient,
-  { metadata: { namespace, name, resourceVersion }, spec }: Pod,
+  pod: Pod,
   seconds: SecondsByKey,
   record: string | null,
 ): Promise<void> => {
-  const tolerations = (spec?.tolerations ?? []).map((toleration): Toleration => {
+  const tolerations = (pod.spec?.tolerations ?? []).map((toleration): Toleration => {
     const tolerationSeconds = seconds[toleration.key ?? '']
     const isLimited = toleration.tolerationSeconds !== undefined && tolerationSeconds !== undefined
 
     return isLimited ? { ...toleration, tolerationSeconds } : toleration
   })
 
+  const { resourceVersion } = pod.metadata
   const metadata = { resourceVersion, annotations: { [annotation]: record } }
-  await client.patch(`/api/v1/namespaces/${namespace}/pods/${name}`, {
+  await client.patch(getPodPath(pod), {
     metadata,
     spec: { tolerations },
   })

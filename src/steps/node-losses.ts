@@ -7,11 +7,11 @@ import {
   getControllerRef,
   isFinished,
   isMirrorPod,
+  isNodeSelected,
   isPodTerminating,
   type Pod,
   tolerates,
 } from '../client/kubernetes-pod.js'
-import { matchesLabelSelector, matchesNodeSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from '../drain/access.js'
 import { corednsName } from '../drain/pods.js'
 import type { MachineSpec } from '../model/cluster.js'
@@ -28,13 +28,6 @@ interface PodContext {
 
 /** Returns why a change to a node terminates one of its pods, or undefined if the pod stays. */
 type EvictionRule = (pod: Pod, context: PodContext) => string | undefined
-
-const isNodeSelected = (node: Node, { spec }: Pod): boolean =>
-  matchesLabelSelector({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
-  matchesNodeSelector(
-    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
-    node,
-  )
 
 const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
   const { items } = await client.list('/apis/apps/v1/daemonsets')

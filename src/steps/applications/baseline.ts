@@ -8,6 +8,7 @@ import { isTransient } from '../../client/kubernetes-error.js'
 import {
   getApplicationName,
   getApplicationRef,
+  getPriority,
   isFinished,
   isLongRunning,
   isPodTerminating,
@@ -63,8 +64,6 @@ const isTestPod = (pod: Pod): boolean =>
   isStandalone(pod) && pod.metadata.namespace === probeNamespace
 
 const isWorking = (pod: Pod): boolean => isServing(pod) && isLongRunning(pod) && !isTestPod(pod)
-
-const getPriority = ({ spec }: Pod): number => spec?.priority ?? 0
 
 /**
  * An operator's API or conversion webhook may be down, even because of this change. Its pods still

@@ -5,12 +5,12 @@ import type { Node } from '../../client/kubernetes-node.js'
 import {
   getApplicationName,
   isFinished,
+  isNodeSelected,
   isServing,
   isStandalone,
   type Pod,
   tolerates,
 } from '../../client/kubernetes-pod.js'
-import { matchesLabelSelector, matchesNodeSelector } from '../../client/kubernetes-selector.js'
 import type { NodeClient } from '../../drain/access.js'
 import { describePodFailures } from '../../drain/blocked-evictions.js'
 import { type Controller, listNamespacePods } from '../../drain/controllers.js'
@@ -50,8 +50,6 @@ const belongsOnNode = async (client: NodeClient, template: Pod, name: string): P
   const node = await client.find<Node>(nodePath(name))
   if (!node) return false
 
-  const { nodeSelector = {}, affinity } = template.spec ?? {}
-  const nodeAffinity = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
   const userTaints = (node.spec?.taints ?? []).filter(
     ({ key, effect }) =>
       effect !== 'PreferNoSchedule' &&
@@ -59,11 +57,7 @@ const belongsOnNode = async (client: NodeClient, template: Pod, name: string): P
       !key.startsWith('node.kubernetes.io/'),
   )
 
-  return (
-    matchesLabelSelector({ matchLabels: nodeSelector }, node.metadata.labels) &&
-    matchesNodeSelector(nodeAffinity, node) &&
-    userTaints.every((taint) => tolerates(template, taint))
-  )
+  return isNodeSelected(node, template) && userTaints.every((taint) => tolerates(template, taint))
 }
 
 /** Returns `retired` if somebody has changed or deleted the workload. */

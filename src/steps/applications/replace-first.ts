@@ -9,6 +9,7 @@ import { whileWaiting } from '../../base/waiting.js'
 import {
   getApplicationName,
   getGracePeriodMs,
+  getPodPath,
   isPodTerminating,
   type Pod,
   podName,
@@ -50,9 +51,6 @@ const cleanUpTimeoutMs = 10_000
 
 const isFailure = ({ state }: RestartOutcome): boolean =>
   state === 'failed' || state === 'timed-out'
-
-const getPodPath = ({ metadata }: Pod): string =>
-  `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`
 
 const readDeployment = (client: NodeClient, pod: Pod): Promise<Controller | undefined> =>
   client.find<Controller>(getControllerPath(pod) ?? '')

@@ -5,7 +5,7 @@ import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import { listPodsOnNode } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
 
-export const jobTimeoutMs = 600_000
+const jobTimeoutMs = 600_000
 
 export const listJobNames = (pods: readonly Pod[]): string[] => [
   ...new Set(pods.map(getApplicationName)),
