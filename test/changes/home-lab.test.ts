@@ -11,7 +11,7 @@ const owner = ownersCluster('colocated', 't-home-lab', bundled, {
   cgroupDriver: 'systemd',
 })
 
-testTakeoverAndDayTwo(owner)
+testTakeoverAndDayTwo(owner, ['reboot'])
 
 it('gets the containerd and the kubelet of quorate, and keeps its static pods', async () => {
   await upgradeTo(owner, bundled)

@@ -95,7 +95,7 @@ it('no longer needs the first one', async () => {
   await cluster.withRestarts(vi.waitFor(() => ok('check', file), waitOptions))
 })
 
-testDayTwo(cluster)
+testDayTwo(cluster, ['renew'])
 
 it('gets the containerd and the kubelet of quorate, and keeps etcd 3.7', async () => {
   await upgradeTo(cluster, withDefaultEtcd)

@@ -4,11 +4,12 @@ import { expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { clusters, machine } from '../e2e/clusters.js'
 import { etcdWarnings } from '../e2e/etcd-warnings.js'
+import { isReleaseRun } from '../release-run.js'
 
 /** The certificate lifetime in seconds, which stands for a year in this test. */
 const yearS = 240
 process.env.QUORATE_CERTIFICATE_LIFE = String(yearS)
-const years = Number(process.env.QUORATE_TEST_YEARS ?? 10)
+const years = Number(process.env.QUORATE_TEST_YEARS ?? (isReleaseRun ? 10 : 3))
 
 const name = 't-years'
 const { state, file, ok, run, kubectl } = clusters(name)

@@ -6,6 +6,7 @@ import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { loadClusterOrDefault } from '../../src/operate/access/load.js'
 import { clusters } from '../e2e/clusters.js'
 import { startWriter } from '../e2e/writer.js'
+import { isReleaseRun } from '../release-run.js'
 
 const name = 't-random-changes'
 const lab = clusters(name)
@@ -78,7 +79,7 @@ const apply = async ({ kind, on, killedAfter }: Change): Promise<string> => {
  * about five minutes on two CPUs.
  */
 const seed = Number(process.env.QUORATE_SEED ?? Date.now() % 1_000_000)
-const sequences = Number(process.env.QUORATE_SEQUENCES ?? 10)
+const sequences = Number(process.env.QUORATE_SEQUENCES ?? (isReleaseRun ? 10 : 3))
 
 it('random sequences of failures and changes lose neither the quorum nor a write', {
   timeout: 3_600_000,
