@@ -1,7 +1,7 @@
 import { availableParallelism, userInfo } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { createBasePath } from './scripts/runner/base-path.mjs'
-import { machineProjects, projectOf, testFiles } from './scripts/runner/projects.mjs'
+import { projectOf, testFiles } from './scripts/runner/projects.mjs'
 
 const minute = 60_000
 const files = testFiles()
@@ -33,19 +33,18 @@ const project = (name: string, limitMs: number, more = {}) => ({
   },
 })
 
-const compiled = { setupFiles: 'test/compile.ts' }
+const compiled = { setupFiles: 'test/support/compile.ts' }
 
 /**
  * Saves a third of the CPU time. A test must not replace a module (vi.mock) or leave it changed.
  */
-const sharedModules = { isolate: false, setupFiles: 'test/fresh-subject.ts' }
+const sharedModules = { isolate: false, setupFiles: 'test/support/fresh-subject.ts' }
 
 /** Their subject has short timers on the real clock, which other tests would delay. */
 const timed = { fileParallelism: false }
 
-/** Virtual machines without hardware support are many times slower. */
-const limitMsOn = (name: string): number =>
-  (name.startsWith('vm') || name === 'whole-drill' ? 120 : 20) * minute
+/** One cluster at a time, because two would delay each other on a small computer. */
+const oneCluster = { ...compiled, fileParallelism: false }
 
 export default defineConfig({
   test: {
@@ -63,14 +62,9 @@ export default defineConfig({
       // Four files at a time: most of the time they wait for a fault to be detected or for a lease
       // to expire.
       project('real', 8 * minute, { ...compiled, maxWorkers: 4, sequence: { groupOrder: 1 } }),
-      project('drains', 8 * minute),
-      // They download from Debian's archive, whose content changes.
-      project('debian', 15 * minute, compiled),
-      project('s3', 4 * minute, compiled),
-      // One cluster at a time, because two would delay each other on a small computer.
-      ...machineProjects.map((name) =>
-        project(name, limitMsOn(name), { ...compiled, fileParallelism: false }),
-      ),
+      project('extended', 15 * minute, compiled),
+      project('machines', 20 * minute, oneCluster),
+      project('machines-long', 120 * minute, oneCluster),
     ],
   },
 })

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { renderInitialClusterFile } from '../src/config/init.js'
 import type { Event } from '../src/model/event.js'
-import { breakages } from '../test/changes/breakages.js'
+import { breakages } from '../test/support/lab/breakages.js'
 import { attempt, measure } from './support/command.js'
 import { collect, report, toFigures } from './support/figures.js'
 import { withScratch } from './support/scratch.js'

@@ -1,13 +1,13 @@
-import { applications } from '../test/changes/under-load/applications.js'
-import { type LoadResult, startClients } from '../test/changes/under-load/clients.js'
-import { type LoadLab, openLoadLab, renderClusterFile } from '../test/changes/under-load/lab.js'
+import { applications } from '../test/support/under-load/applications.js'
+import { type LoadResult, startClients } from '../test/support/under-load/clients.js'
+import { type LoadLab, openLoadLab, renderClusterFile } from '../test/support/under-load/lab.js'
 import {
   areDeploymentsReady,
   installStore,
   isStoreReady,
   placeApplications,
   waitForPods,
-} from '../test/changes/under-load/placement.js'
+} from '../test/support/under-load/placement.js'
 import { measure } from './support/command.js'
 import { collect, report, toFigures } from './support/figures.js'
 import { withScratch } from './support/scratch.js'

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { findSilentHandlers } from './silent-handlers.js'
+import { findSilentHandlers } from './support/silent-handlers.js'
 
 const src = join(import.meta.dirname, '../src')
 

@@ -6,8 +6,8 @@ import {
   diagnosePair,
   type KeepalivedCase,
 } from '../../test/doctor/keepalived/configs.js'
-import { findRealBinaries } from '../../test/real/binaries.js'
-import { runInSandbox } from '../../test/real/inside.js'
+import { findRealBinaries } from '../../test/support/real/binaries.js'
+import { runInSandbox } from '../../test/support/real/inside.js'
 import type { Comparison } from './comparison.js'
 
 const timeoutS = 45

@@ -1,6 +1,6 @@
 import type { FaultReport } from '../../src/drill/report/drill-report.js'
 import { packageFile } from '../../src/package.js'
-import { imageArchives } from '../../test/in-use/images.js'
+import { imageArchives } from '../../test/support/images.js'
 import { measure } from './command.js'
 
 /** Starts the application of the tutorial. Returns the flags with which a drill probes it. */

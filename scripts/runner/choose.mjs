@@ -1,4 +1,5 @@
 import { normalize } from 'node:path'
+import { isIn } from './projects.mjs'
 
 /**
  * Selects the stages for the command line arguments, in running order and each with its `files`. An
@@ -28,11 +29,10 @@ export const choose = (args, { stages, sets, files }) => {
     }
 
     const path = normalize(selector).replace(/\/$/, '')
-    const matchingFiles = files.filter(
-      stage?.owns ?? ((file) => file === path || file.startsWith(`${path}/`)),
-    )
+    const matchingFiles = files.filter(stage?.owns ?? ((file) => isIn(file, [path])))
     if (matchingFiles.length === 0) {
-      const names = [...Object.keys(sets), ...stages.map(({ name }) => name)].join(', ')
+      const stageNames = stages.filter(({ neededBy }) => !neededBy).map(({ name }) => name)
+      const names = [...Object.keys(sets), ...stageNames].join(', ')
       throw new Error(
         `${selector} selects no test. Name a test file, a directory, or one of: ${names}`,
       )
@@ -41,6 +41,9 @@ export const choose = (args, { stages, sets, files }) => {
     for (const candidate of stages) {
       if (candidate.owns && matchingFiles.some(candidate.owns)) {
         add(candidate, matchingFiles.filter(candidate.owns), true)
+      }
+      if (matchingFiles.some((file) => isIn(file, candidate.neededBy ?? []))) {
+        add(candidate, [], false)
       }
     }
   }

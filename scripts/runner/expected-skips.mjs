@@ -4,7 +4,7 @@
  */
 export const expectedSkips = [
   {
-    start: 'test/changes/released-lab.test.ts',
+    start: 'test/machines/upgrade/earlier-releases.test.ts',
     reason: 'a shallow clone does not have the commit of the release',
   },
 ]

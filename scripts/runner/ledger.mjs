@@ -1,5 +1,5 @@
-// The ledger says when each test file outside of the sets basic, integration and e2e last passed:
-//   "test/e2e/undo.test.ts": { "passed": COMMIT, "seconds": 40, "failed": COMMIT }
+// The ledger says when each slow test file last passed:
+//   "test/machines/backup/restore.test.ts": { "passed": COMMIT, "seconds": 40, "failed": COMMIT }
 // `passed` and `seconds` are those of the last complete pass. `failed` is present if the file has
 // failed since.
 import { execFileSync } from 'node:child_process'

@@ -5,7 +5,7 @@ import { choose } from './choose.mjs'
 import { expectedSkips } from './expected-skips.mjs'
 import { openLedger } from './ledger.mjs'
 import { endPrograms, runProgram } from './process.mjs'
-import { testFiles } from './projects.mjs'
+import { isSlow, testFiles } from './projects.mjs'
 import { runStages } from './run-stages.mjs'
 import { sets, stages } from './stages.mjs'
 import { describeEntry, runStalest } from './stale.mjs'
@@ -15,12 +15,7 @@ import { reports, runFiles } from './vitest.mjs'
 const totals = `${reports}/totals.json`
 const files = testFiles()
 const selectStages = (args) => choose(args, { stages, sets, files })
-const routineFiles = selectStages(['basic', 'integration', 'e2e']).flatMap((stage) => stage.files)
-
-const ledger = openLedger(
-  process.cwd(),
-  files.filter((file) => !routineFiles.includes(file)),
-)
+const ledger = openLedger(process.cwd(), files.filter(isSlow))
 
 const parseMinutes = (text, label) => {
   const minutes = Number(text ?? Number.POSITIVE_INFINITY)

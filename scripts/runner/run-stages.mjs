@@ -1,17 +1,26 @@
 // The rules of a run: what is skipped, what runs twice, and what counts as a failure.
 import { outcome, sum } from './outcome.mjs'
-import { projectOf } from './projects.mjs'
+import { isIn, projectOf } from './projects.mjs'
 
 const minute = 60_000
 
-/** `work` gets the limit of the stage, or the time that is left for the whole run. */
-const runWithTimeout = (label, stage, { nowMs, endMs }, work) => {
+/** `work` gets the limit of `minutes`, or the time that is left for the whole run. */
+const runWithTimeout = (label, minutes, { nowMs, endMs }, work) => {
   const remainingMs = endMs - nowMs()
-  if (remainingMs > 0) return work(Math.min(remainingMs, stage.minutes * minute))
+  if (remainingMs > 0) return work(Math.min(remainingMs, minutes * minute))
 
   return outcome({
     failures: [`${label}: not started, because the time of QUORATE_TEST_MINUTES ran out`],
   })
+}
+
+const getMinutes = ({ minutes, minutesByPath = {} }, file) =>
+  Object.entries(minutesByPath).find(([path]) => isIn(file, [path]))?.[1] ?? minutes
+
+/** Why tests that need the stages of these rows cannot run, if they cannot. */
+const findObstacle = (rows) => {
+  const names = rows.filter((row) => !row.optional && row.passed === 0).map((row) => row.name)
+  return names.length > 0 ? `needs ${names.join(' and ')}, which did not pass` : undefined
 }
 
 /**
@@ -22,7 +31,7 @@ const runAlone = async (stage, file, context) => {
   const startedMs = context.nowMs()
   const record = context.ledger.begin(file)
   const attempt = () =>
-    runWithTimeout(file, stage, context, (limitMs) =>
+    runWithTimeout(file, getMinutes(stage, file), context, (limitMs) =>
       context.runFiles(projectOf(file), [file], limitMs),
     )
 
@@ -56,17 +65,13 @@ const runStage = async (stage, rows, context) => {
       skips: (stage.command ? [stage.name] : stage.files).map((label) => `${label}: ${reason}`),
     })
 
-  const blocking = rows.filter(
-    (row) => stage.needs?.includes(row.name) && !row.optional && row.passed === 0,
-  )
-  if (blocking.length > 0) {
-    return skipStage(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
-  }
+  const obstacle = findObstacle(rows.filter((row) => stage.needs?.includes(row.name)))
+  if (obstacle) return skipStage(obstacle)
   if ((stage.root || stage.machines) && !context.isRoot) return skipStage('needs root')
 
   context.say(`\n== ${stage.name}`)
   if (stage.command) {
-    return runWithTimeout(stage.name, stage, context, async (limitMs) => {
+    return runWithTimeout(stage.name, stage.minutes, context, async (limitMs) => {
       const { failure } = await context.runProgram(stage.command, { limitMs, isHeld: stage.beside })
       return outcome(failure ? { failures: [`${stage.name}: ${failure}`] } : { passed: 1 })
     })
@@ -74,14 +79,19 @@ const runStage = async (stage, rows, context) => {
 
   const parts = []
   if (stage.machines || stage.alone) {
-    for (const file of stage.files) parts.push(await runAlone(stage, file, context))
+    for (const file of stage.files) {
+      const reason = findObstacle(rows.filter((row) => isIn(file, row.neededBy ?? [])))
+      if (reason) parts.push({ ...outcome({ skips: [`${file}: ${reason}`] }), name: file, ms: 0 })
+      else parts.push(await runAlone(stage, file, context))
+    }
+
     return { ...sum(parts), parts }
   }
 
   for (const project of new Set(stage.files.map(projectOf))) {
     const files = stage.files.filter((file) => projectOf(file) === project)
     parts.push(
-      await runWithTimeout(project, stage, context, (limitMs) =>
+      await runWithTimeout(project, stage.minutes, context, (limitMs) =>
         context.runFiles(project, files, limitMs),
       ),
     )
@@ -122,6 +132,7 @@ export const runStages = async (stages, context, earlier = []) => {
       ...finalResult,
       name: stage.name,
       optional: stage.optional,
+      neededBy: stage.neededBy,
       ms: context.nowMs() - startedMs,
     }
   }

@@ -4,7 +4,7 @@
 
 /** @type {(entry: Entry) => string} */
 export const describeEntry = ({ file, passed, seconds, failed }) =>
-  `${file.padEnd(46)} ${passed ? `passed at ${passed} in ${seconds} s` : 'has never passed'}${failed ? `, failed at ${failed}` : ''}`
+  `${file.padEnd(64)} ${passed ? `passed at ${passed} in ${seconds} s` : 'has never passed'}${failed ? `, failed at ${failed}` : ''}`
 
 /**
  * Calls `run` for each entry in turn, and returns the files that were left out. A file starts only

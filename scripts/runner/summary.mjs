@@ -3,7 +3,7 @@ import { sum } from './outcome.mjs'
 const section = (title, texts) => (texts.length === 0 ? [] : [`\n== ${title}`, ...texts])
 const truncate = (text) => `\n${text.split('\n').slice(0, 12).join('\n')}`
 
-const formatRow = (name, { passed, failures, skips, repeats, ms }) => {
+const formatRow = (name, { passed, failures, skips, repeats, ms }, width) => {
   const count = (number, word) => `${String(number).padStart(5)} ${word}`
   const counts = [
     count(passed, 'passed'),
@@ -11,7 +11,7 @@ const formatRow = (name, { passed, failures, skips, repeats, ms }) => {
     count(skips.length, 'skipped'),
   ].join(' ')
 
-  return `${name.padEnd(42)} ${counts} ${count(Math.round(ms / 1000), 's')}${repeats.length > 0 ? '  with a second run' : ''}`
+  return `${name.padEnd(width)} ${counts} ${count(Math.round(ms / 1000), 's')}${repeats.length > 0 ? '  with a second run' : ''}`
 }
 
 /**
@@ -21,6 +21,13 @@ const formatRow = (name, { passed, failures, skips, repeats, ms }) => {
 export const summary = (rows, others) => {
   const { passed, failures, skips, repeats } = sum(rows)
   const minutes = rows.reduce((total, row) => total + row.ms, 0) / 60_000
+
+  const table = rows.flatMap((row) => [
+    [row.name, row],
+    ...(row.parts ?? []).map((part) => [`  ${part.name}`, part]),
+  ])
+  const width = Math.max(...table.map(([name]) => name.length))
+
   return [
     ...section(
       'failed in the first of two runs',
@@ -29,10 +36,7 @@ export const summary = (rows, others) => {
     ...section('skipped, so not tested', skips),
     ...section('failed', failures.map(truncate)),
     `\n== totals, ${minutes.toFixed(1)} minutes`,
-    ...rows.flatMap((row) => [
-      formatRow(row.name, row),
-      ...(row.parts ?? []).map((part) => formatRow(`  ${part.name}`, part)),
-    ]),
+    ...table.map(([name, row]) => formatRow(name, row, width)),
     ...(others.length > 0
       ? [`not part of this run: ${others.join(', ')} (see CONTRIBUTING.md)`]
       : []),

@@ -2,15 +2,14 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { outcomeOfReport } from './outcome.mjs'
 import { runProgram } from './process.mjs'
+import { isSlow } from './projects.mjs'
 
 export const reports = '.quorate/test'
 export const s3Directory = resolve('.quorate/s3-server')
+export const s3Server = process.env.QUORATE_S3_SERVER ?? `${s3Directory}/versitygw`
 
 /** Environment variables that tell the tests of a project where the real binaries are. */
 const getBinaryVariables = async (project) => {
-  if (project === 's3') {
-    return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Directory}/versitygw` }
-  }
   if (['unit', 'timed', 'system', 'system-timed', 'package'].includes(project)) return {}
 
   const [{ findBundle }, { defaults }] = await Promise.all([
@@ -19,12 +18,13 @@ const getBinaryVariables = async (project) => {
   ])
   const bundle = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
 
-  return bundle
-    ? {
-        QUORATE_ETCD_BINARY: bundle.binaries.etcd,
-        QUORATE_APISERVER_BINARY: bundle.binaries['kube-apiserver'],
-      }
-    : {}
+  return {
+    ...(bundle && {
+      QUORATE_ETCD_BINARY: bundle.binaries.etcd,
+      QUORATE_APISERVER_BINARY: bundle.binaries['kube-apiserver'],
+    }),
+    ...(project === 'extended' && { QUORATE_S3_SERVER: s3Server }),
+  }
 }
 
 /** Runs files of one project once, and returns their outcome. */
@@ -32,7 +32,9 @@ export const runFiles = async (project, files, limitMs) => {
   const path = `${reports}/${files.length === 1 ? files[0].replaceAll('/', '-') : project}.json`
   rmSync(path, { force: true })
 
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`]
+  // Slow files log what they have measured. Of the others, only the failures are of interest.
+  const display = files.some(isSlow) ? 'default' : 'minimal'
+  const reporters = [`--reporter=${display}`, '--reporter=json', `--outputFile.json=${path}`]
   const command = ['node_modules/.bin/vitest', 'run', '--project', project, ...reporters, ...files]
   const { failure, isLate } = await runProgram(command, {
     limitMs,

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 // With its prefix, a secret of 60 characters fills one block of HMAC. The RHEL family's sh is bash.
 it.each([

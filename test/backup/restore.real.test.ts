@@ -26,7 +26,7 @@ import { getStateDir } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo as baseCluster } from '../demo.js'
+import { demo as baseCluster } from '../support/demo.js'
 
 // A raw snapshot is read with the etcd of the cluster's bundle. That of another version would be
 // compiled first.

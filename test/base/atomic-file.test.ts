@@ -11,7 +11,7 @@ import {
   removeAbandonedTempFiles,
   replaceFile,
 } from '../../src/base/atomic-file.js'
-import { killChildProcess } from '../kill-child.js'
+import { killChildProcess } from '../support/kill-child.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-atomic-'))
 const path = join(directory, 'state.json')

@@ -25,7 +25,7 @@ import { listBundle } from '../../src/bundle/list.js'
 import { listReadyBundles } from '../../src/bundle/ready.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
-import '../compile.js'
+import '../support/compile.js'
 import { tinyBundle, tinyPins } from './tiny.js'
 
 let dir: string

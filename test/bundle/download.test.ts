@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { download } from '../../src/bundle/download.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 import { hexDigest, type RequestInterceptor, startReleaseServer } from './release-server.js'
 
 const content = randomBytes(300_000)

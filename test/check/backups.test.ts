@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { backupChecks } from '../../src/check/backups.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { BackupFacts } from '../../src/observe/live.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { healthyObserved } from './support/healthy.js'
 
 const hourMs = 3_600_000

@@ -3,7 +3,7 @@ import { listChecks, listNotApplicableChecks } from '../../src/check/registry.js
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { observeBalancer } from '../../src/observe/balancer-facts.js'
-import { kubeadmObserved } from '../kubeadm-observed.js'
+import { kubeadmObserved } from '../support/kubeadm-observed.js'
 import { healthyLive, healthyObserved } from './support/healthy.js'
 
 /**

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { observeAndCheck, observeRequiredFirst } from '../../src/check/run-checks.js'
-import { demo } from '../demo.js'
-import { neverMs } from '../never.js'
+import { demo } from '../support/demo.js'
+import { neverMs } from '../support/never.js'
 import { SimulatedCluster } from './support/simulated-cluster.js'
 
 let world: SimulatedCluster

@@ -4,8 +4,8 @@ import { checkCluster, checkUntilStable } from '../../src/check/run-checks.js'
 import { type WaitOptions, waitForChecks } from '../../src/check/wait.js'
 import type { CheckResult } from '../../src/model/check.js'
 import { problemError } from '../../src/model/problem.js'
-import { demo } from '../demo.js'
-import { neverMs } from '../never.js'
+import { demo } from '../support/demo.js'
+import { neverMs } from '../support/never.js'
 import { SimulatedCluster } from './support/simulated-cluster.js'
 
 let world: SimulatedCluster

@@ -8,7 +8,7 @@ import type { Loaders } from '../../src/cli/load.js'
 import { runCli } from '../../src/cli/run.js'
 import { commands } from '../../src/cli/table.js'
 import { flagKey, longFlag, takesValue } from '../../src/cli/usage.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { sampleChecks, sampleObserved } from './sample.js'
 import { recorder } from './terminal.js'
 

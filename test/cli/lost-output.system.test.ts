@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { newStateForEachTest } from '../operate/state-root.js'
-import '../compile.js'
+import '../support/compile.js'
 import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
 
 newStateForEachTest()

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import '../compile.js'
+import '../support/compile.js'
 import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
 
 newStateForEachTest()

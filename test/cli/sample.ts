@@ -2,7 +2,7 @@ import type { ApplyResult } from '../../src/cli/operations.js'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import type { Observed } from '../../src/model/observed.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const buildMachineFacts = (spec: MachineSpec, reachable: boolean) => ({
   machine: spec.name,

@@ -3,7 +3,7 @@ import { loaders } from '../../src/cli/load.js'
 import type { Operations } from '../../src/cli/operations.js'
 import { type CliHost, runCli } from '../../src/cli/run.js'
 import { problemError } from '../../src/model/problem.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { sampleChecks, sampleObserved, sampleResult } from './sample.js'
 
 /** A stream that records its output. */

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../operate/state-root.js'
-import '../compile.js'
+import '../support/compile.js'
 
 export const cliMainPath = join(import.meta.dirname, '../../dist/cli/main.js')
 

@@ -15,7 +15,7 @@ import { streamLines } from '../../src/client/lines.js'
 import { type TlsIdentity, TransportError } from '../../src/client/transport.js'
 import { problemError } from '../../src/model/problem.js'
 import type { KeyPair } from '../../src/pki/issue.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 import { TestCa } from './support/certificates.js'
 import { loopbackDial } from './support/dial.js'
 

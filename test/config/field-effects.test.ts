@@ -608,7 +608,7 @@ describe('every field of the cluster file has an effect', () => {
       // These need an API server: test/features/addons/steps/sets.real.test.ts and
       // test/features/addons/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
-      // These need containerd: test/real/registries.test.ts.
+      // These need containerd: test/steps/registries.real.test.ts.
       .filter((path) => !path.startsWith('spec.registries.'))
 
     const isMapping = (path: string): boolean =>
@@ -623,7 +623,7 @@ describe('every field of the cluster file has an effect', () => {
       (path) => path.includes('.extraArgs.') || isMapping(path),
     )
 
-    // Only a lab shows this effect: test/changes/debian-13.test.ts.
+    // Only a lab shows this effect: test/machines/lab/debian-13.test.ts.
     const labOnlyPaths = ['spec.lab.os']
     expect([...Object.keys(effects), ...labOnlyPaths].sort()).toEqual(
       [...leafPaths, ...mappingPaths].sort(),

@@ -8,7 +8,7 @@ import { withCorrections } from '../../bench/consequences/corrected.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { TestCa } from '../client/support/certificates.js'
 import { EtcdCluster, etcdBinary, freePort } from '../client/support/etcd-cluster.js'
-import { killChildProcess } from '../kill-child.js'
+import { killChildProcess } from '../support/kill-child.js'
 import {
   anonymousAuthDisabled,
   authentication,

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { testCache } from '../in-use/images.js'
+import { testCache } from '../support/images.js'
 import { doctor, useFileDirectories } from './run-doctor.js'
 import { sample } from './samples.js'
 

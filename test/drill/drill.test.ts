@@ -7,7 +7,7 @@ import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { summarizeReport } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 import { FakeEnvironment, type FakeFaultEffects } from './support/fake-environment.js'
 
 // Real faults are active for seconds. These tests only cover order, recording and verdicts.

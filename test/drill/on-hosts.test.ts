@@ -15,7 +15,7 @@ import { evaluateFault } from '../../src/drill/report/verdict.js'
 import { getMaxHoldMs } from '../../src/drill/wait-for-outage-end.js'
 import { writeReports } from '../../src/drill/write-reports.js'
 import { type Cluster, withoutMachines } from '../../src/model/cluster.js'
-import { finding, kubeadmObserved } from '../kubeadm-observed.js'
+import { finding, kubeadmObserved } from '../support/kubeadm-observed.js'
 import { example } from './faults/support/examples.js'
 import { FakeEnvironment } from './support/fake-environment.js'
 

@@ -8,8 +8,8 @@ import { addToInstant } from '../../src/elect/clock.js'
 import { Guard } from '../../src/elect/guard.js'
 import { findOrphanPids, killOrphans } from '../../src/elect/orphans.js'
 import { hasPidExited } from '../../src/elect/processes.js'
-import '../compile.js'
-import { neverMs } from '../never.js'
+import '../support/compile.js'
+import { neverMs } from '../support/never.js'
 import { isAlive, signal } from './support/processes.js'
 
 /** Deadlines in this many milliseconds. */

@@ -5,7 +5,7 @@ import { describeSpaceRepair, readDatabases } from '../../src/etcd/no-space.js'
 import { reclaimSpace } from '../../src/etcd/reclaim.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const binary = etcdBinary()
 const value = Buffer.alloc(50_000, 'x')

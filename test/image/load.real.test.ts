@@ -6,7 +6,7 @@ import { getLocalArch } from '../../src/base/architecture.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
-import { quorate } from '../e2e/quorate.js'
+import { quorate } from '../support/lab/quorate.js'
 import { buildTarArchive, createTestImage, otherArch, run, useTempDirectories } from './images.js'
 import { freePort, startRegistry } from './registry.js'
 

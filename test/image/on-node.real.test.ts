@@ -5,8 +5,8 @@ import { addLoadedImages } from '../../src/image/loaded.js'
 import { renderLoadedImagesScript } from '../../src/image/on-node.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { withImageArchive } from '../../src/image/write-archive.js'
-import { findRealBinaries } from '../real/binaries.js'
-import { mayUnshare, runInSandbox } from '../real/inside.js'
+import { findRealBinaries } from '../support/real/binaries.js'
+import { mayUnshare, runInSandbox } from '../support/real/inside.js'
 import { createTestImage, run, useTempDirectories } from './images.js'
 
 const newDirectory = useTempDirectories()

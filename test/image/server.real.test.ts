@@ -18,7 +18,7 @@ import { addLoadedImages } from '../../src/image/loaded.js'
 import { openPuller } from '../../src/image/pull.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { createImageServer } from '../../src/image/server.js'
-import { mayUnshare } from '../real/inside.js'
+import { mayUnshare } from '../support/real/inside.js'
 import { createTestImage, otherArch, run, useTempDirectories } from './images.js'
 import { freePort, serve, startRegistry } from './registry.js'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { predictDomainImpacts } from '../../src/impact/predict.js'
 import { collections, readClusterObjects } from '../../src/impact/read.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 import { generateCluster } from './stored/cluster.js'
 import { buildObject, buildReadyPod, secret } from './stored/objects.js'
 import { respondWith, startPagedApi } from './stored/paged-api.js'

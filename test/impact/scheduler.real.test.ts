@@ -9,7 +9,7 @@ import { Scheduler } from '../../src/impact/scheduler/scheduler.js'
 import { Snapshot } from '../../src/impact/scheduler/snapshot.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { killChildProcess } from '../kill-child.js'
+import { killChildProcess } from '../support/kill-child.js'
 import { arbitraryPod, nodeNames, offering } from './support/arbitraries.js'
 
 const groups = Array.from({ length: 100 }, (_, group) => group)

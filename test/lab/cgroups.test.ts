@@ -7,7 +7,7 @@ import { detectCgroups } from '../../src/lab/detect-cgroups.js'
 
 /**
  * Uses a temporary directory instead of the root directory. Tests with real machines cover the
- * kernel's own files (test/e2e, test/vm).
+ * kernel's own files (test/machines).
  */
 describe('control groups of a lab', () => {
   let root: string

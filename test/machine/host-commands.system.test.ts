@@ -14,8 +14,8 @@ import {
 } from '../../src/machine/host-commands.js'
 import { packageFile } from '../../src/package.js'
 import { managers } from '../../src/virtual-ip/managers.js'
-import { listInlineScripts, listPerlCommands } from '../hosts/inline-scripts.js'
-import { listShellCommands } from '../hosts/shell-commands.js'
+import { listInlineScripts, listPerlCommands } from '../support/inline-scripts.js'
+import { listShellCommands } from '../support/shell-commands.js'
 
 /** Their scripts run on the operator's computer, or are only shown. */
 const localDirectories = /^(lab|bundle|cli|doctor|dashboard|drill\/report|model|log-filter)\//

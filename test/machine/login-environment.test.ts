@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { listNoProxyHosts } from '../../src/machine/login-environment.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { run } from './login-shell.js'
 
 describe('the environment of a script on a machine', () => {

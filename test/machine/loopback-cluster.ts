@@ -1,5 +1,5 @@
 import type { Cluster } from '../../src/model/cluster.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 export const cluster = {
   ...demo,

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { tryProcessLock } from '../../src/machine/process-lock.js'
 import { packageFile } from '../../src/package.js'
-import '../compile.js'
-import { killChildProcess } from '../kill-child.js'
+import '../support/compile.js'
+import { killChildProcess } from '../support/kill-child.js'
 
 const key = `/tmp/t-lock-${process.pid}`
 const compiledModule = packageFile('dist/machine/process-lock.js')

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatShellCommand, runProcess, shellQuote } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
-import '../compile.js'
+import '../support/compile.js'
 import { catchProblemError } from './contract.js'
 
 /** Number of processes with this argument. */

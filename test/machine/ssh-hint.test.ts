@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { runProcess } from '../../src/machine/process.js'
 import { formatSshHint } from '../../src/machine/ssh-hint.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 it.each([
   ['root', ''],

@@ -15,7 +15,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { hasPidExited } from '../../src/elect/processes.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { getControlPath } from '../../src/machine/ssh-target.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 import { catchProblemError, machineContract } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runProcess } from '../../src/machine/process.js'
 import type { SshTarget } from '../../src/machine/ssh-target.js'
-import { killChildProcess } from '../kill-child.js'
+import { killChildProcess } from '../support/kill-child.js'
 import { mayMount } from './may-mount.js'
 
 const sshdBinary = '/usr/sbin/sshd'

@@ -12,7 +12,7 @@ import { findTestPodRejection } from '../../src/observe/restrictions.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const binaries = { etcd: etcdBinary(), apiServer: apiServerBinary() }
 /** More than one page. QUORATE_TEST_PODS=5000 is the size that quorate promises. */

@@ -1,4 +1,4 @@
 import { describeApiResponses } from './api-responses.js'
 
-// With the curl of this computer. test/real/suites.test.ts uses Debian's oldest and newest.
+// With the curl of this computer. test/extended/debian-releases.test.ts uses Debian's oldest and newest.
 describeApiResponses(() => '')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { runProcess } from '../../src/machine/process.js'
 import { observeBackups } from '../../src/observe/backup-facts.js'
-import { neverMs } from '../never.js'
+import { neverMs } from '../support/never.js'
 
 /** Observes the directory share/prod after `setup`, in a mount namespace of its own. */
 const observe = async (setup: string) => {

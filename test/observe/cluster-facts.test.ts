@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type ObserveOptions, observeParts } from '../../src/observe/cluster-facts.js'
 import type { Part } from '../../src/observe/parts.js'
 import { SimulatedCluster } from '../check/support/simulated-cluster.js'
-import { demo } from '../demo.js'
-import { neverMs } from '../never.js'
+import { demo } from '../support/demo.js'
+import { neverMs } from '../support/never.js'
 
 let world: SimulatedCluster
 

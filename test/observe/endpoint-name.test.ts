@@ -10,7 +10,7 @@ import { openConnections } from '../../src/observe/connections.js'
 import { observeEndpointName } from '../../src/observe/endpoint-name.js'
 import { withApiRelay } from '../../src/operate/access/api-relay.js'
 import { TestCa } from '../client/support/certificates.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const name = 'api.corp.example'
 const [clusterCa, otherCa] = await Promise.all([TestCa.make(), TestCa.make()])

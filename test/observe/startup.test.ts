@@ -4,7 +4,7 @@ import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { parseStartup } from '../../src/observe/startup.js'
 import { renderCniConfig } from '../../src/render/cni.js'
 import { pauseImage } from '../../src/render/containerd.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const machine = { name: 'cp-1', address: '10.99.0.21', roles: ['control-plane'] }
 const base64 = (text) => Buffer.from(text).toString('base64')

@@ -4,7 +4,7 @@ import type { Problem } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
 import type { Intent } from '../../src/operate/change/command.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { buildChangeRecord } from './state-root.js'
 
 export const passingCheck = (id: string): CheckResult => ({

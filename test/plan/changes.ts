@@ -9,7 +9,7 @@ import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { planRollout, type ServingState } from '../../src/plan/rollout.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { bootstrap } from './bootstrap.js'
 
 export const commands =

@@ -15,7 +15,7 @@ import { imagesStage, labStage } from '../../src/plan/phases.js'
 import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { bootstrap } from './bootstrap.js'
 
 const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({

@@ -46,7 +46,7 @@ const listExporterMetrics = async (root: string): Promise<string[]> => {
  * The ports of the scrape configuration, and the labels that it gives to all metrics of a target.
  */
 const listScrapeJobs = async (root: string): Promise<string[]> => {
-  const files = ['src/features/metrics/monitoring/prometheus.ts', 'test/demo.ts']
+  const files = ['src/features/metrics/monitoring/prometheus.ts', 'test/support/demo.ts']
   const [{ prometheusConfig }, { demo }] = await Promise.all(
     files.map((file) => import(join(root, file))),
   )

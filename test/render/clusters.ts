@@ -1,6 +1,6 @@
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import type { Timing } from '../../src/model/timing.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 /** Clusters in the format of config/, small enough to read in a test. */
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { corednsObjects } from '../../src/render/coredns.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const nonWorkers = demo.machines.filter(({ roles }) => !roles.includes('worker'))
 

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { choose } from '../../scripts/runner/choose.mjs'
 import { expectedSkips } from '../../scripts/runner/expected-skips.mjs'
-import { testFiles } from '../../scripts/runner/projects.mjs'
+import { isIn, onMachines, testFiles } from '../../scripts/runner/projects.mjs'
 import { sets, stages } from '../../scripts/runner/stages.mjs'
 
-const files = [...new Set([...testFiles(), 'test/in-use/any.test.ts'])].sort()
+const files = testFiles()
 const chooseStages = (...args: string[]) => choose(args, { stages, sets, files })
 const listStageNames = (...args: string[]) => chooseStages(...args).map((stage) => stage.name)
 const listFiles = (...args: string[]) => chooseStages(...args).flatMap((stage) => stage.files)
@@ -33,24 +33,47 @@ describe('the sets of tests', () => {
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
     expect(listFiles('all')).toEqual(expect.arrayContaining(listFiles('basic', 'ci')))
-    expect(listFiles('all')).toEqual(expect.arrayContaining(listFiles('test/e2e', 'test/changes')))
+    expect(listFiles('all')).toEqual(expect.arrayContaining(listFiles('test/machines/upgrade')))
     expect([...listFiles('all'), ...listFiles('long')].sort()).toEqual(files)
   })
 
   it('continuous integration covers the path to production, and compiles one version of Kubernetes', () => {
     const covered = [
-      'e2e/life-on-hosts',
-      'e2e/takeover',
-      'in-use/in-use',
-      'changes/unpinned-versions',
-    ].map((name) => `test/${name}.test.ts`)
+      'hosts/build-recover-leave',
+      'takeover/smallest-cluster',
+      'build/with-application',
+      'upgrade/unpinned-versions',
+    ].map(onMachines)
 
     expect(listFiles('basic', 'ci')).toEqual(expect.arrayContaining(covered))
     expect(listStageNames('basic', 'ci')).not.toContain('old-bundle')
   })
 
   it('an upgrade builds both versions first', () => {
-    expect(listStageNames('upgrade')).toEqual(['build', 'tools', 'bundle', 'old-bundle', 'upgrade'])
+    expect(listStageNames(onMachines('upgrade/with-application'))).toEqual([
+      'build',
+      'tools',
+      'bundle',
+      'old-bundle',
+      'machines',
+    ])
+  })
+
+  it('every path that a stage names has tests', () => {
+    const paths = stages.flatMap(({ neededBy = [], minutesByPath = {} }) => [
+      ...neededBy,
+      ...Object.keys(minutesByPath),
+    ])
+
+    expect(paths.filter((path) => !files.some((file) => isIn(file, [path])))).toEqual([])
+  })
+
+  it.each(['cilium', 'flannel'])('%s is compiled before the tests that use it', (name) => {
+    const users = listFiles('machines').filter((file) =>
+      readFileSync(file, 'utf8').includes(`ensurePlugin('${name}')`),
+    )
+
+    expect(stages.find((stage) => stage.name === name).neededBy).toEqual(users)
   })
 
   it('every stage comes after those that it needs', () => {
@@ -70,15 +93,18 @@ describe('the sets of tests', () => {
 
 describe('a command-line argument', () => {
   it('selects one file, with what its stage needs', () => {
-    expect(listStageNames('./test/e2e/undo.test.ts')).toEqual(['build', 'tools', 'bundle', 'lab'])
-    expect(listFiles('./test/e2e/undo.test.ts')).toEqual(['test/e2e/undo.test.ts'])
+    const file = onMachines('backup/restore')
+
+    expect(listStageNames(`./${file}`)).toEqual(['build', 'tools', 'bundle', 'machines'])
+    expect(listFiles(`./${file}`)).toEqual([file])
   })
 
   it('selects a directory, and not one whose name starts the same', () => {
-    expect(listFiles('test/e2e/')).toEqual(listFiles('lab'))
+    expect(listFiles('test/machines/')).toEqual(listFiles('machines'))
+    expect(listStageNames('test/machine')).not.toContain('machines')
   })
 
-  it.each(['labs', 'test/e2e/none.test.ts', 'constructor'])(
+  it.each(['labs', 'test/machines/none.test.ts', 'constructor'])(
     'is refused if it selects nothing: %s',
     (arg) => {
       expect(() => chooseStages('lint', arg)).toThrow(`${arg} selects no test`)
@@ -86,6 +112,6 @@ describe('a command-line argument', () => {
   )
 
   it('is refused if its stage has no files', () => {
-    expect(() => choose(['in-use'], { stages, sets, files: [] })).toThrow('in-use selects no test')
+    expect(() => choose(['real'], { stages, sets, files: [] })).toThrow('real selects no test')
   })
 })

@@ -4,7 +4,7 @@ import { runStages } from '../../scripts/runner/run-stages.mjs'
 import { summary } from '../../scripts/runner/summary.mjs'
 
 const minute = 60_000
-const [a, b] = ['test/e2e/a.test.ts', 'test/e2e/b.test.ts']
+const [a, b] = ['test/machines/a.test.ts', 'test/machines/b.test.ts']
 const bundle = { name: 'bundle', command: ['make'], minutes: 60 }
 const unit = { name: 'unit', files: ['test/x.test.ts'], minutes: 20, isNamed: true }
 
@@ -145,12 +145,29 @@ describe('a stage that others need', () => {
     ])
   })
 
+  it('stops only the files that need it, if it names them', async () => {
+    const plugin = { ...bundle, name: 'plugin', neededBy: [a] }
+    const { calls, skips } = await run([plugin, lab], [], { runProgram, isCi: false })
+
+    expect(calls).toEqual([[b, 30]])
+    expect(skips).toEqual([`${a}: needs plugin, which did not pass`])
+  })
+
   it('does not stop them if it is optional', async () => {
     expect(await run([{ ...bundle, optional: true }, lab], [], { runProgram })).toMatchObject({
       passed: 4,
       failures: { length: 1 },
     })
   })
+})
+
+it('a file can have a longer timeout than its stage', async () => {
+  const { calls } = await run([{ ...lab, minutesByPath: { [b]: 90 } }], [])
+
+  expect(calls).toEqual([
+    [a, 30],
+    [b, 90],
+  ])
 })
 
 it('the overall deadline limits a file, and fails those that have not started', async () => {

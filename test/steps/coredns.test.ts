@@ -5,7 +5,7 @@ import { corednsObjects } from '../../src/render/coredns.js'
 import { isRollingOut } from '../../src/steps/coredns/deployment.js'
 import { findPreemptedNode } from '../../src/steps/coredns/preemption.js'
 import { chooseReplicaToMove } from '../../src/steps/coredns/rebalance.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const { template } = corednsObjects(demo).find(({ kind }) => kind === 'Deployment').spec
 const conditions = (status = 'True') => [{ type: 'Ready', status }]

@@ -12,8 +12,8 @@ import type { StepContext } from '../../src/steps/context.js'
 import { initialiseEtcd, promoteEtcd, retireEtcd } from '../../src/steps/etcd.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo } from '../demo.js'
-import { killChildProcess } from '../kill-child.js'
+import { demo } from '../support/demo.js'
+import { killChildProcess } from '../support/kill-child.js'
 
 const binary = etcdBinary()
 const newMachine: MachineSpec = {

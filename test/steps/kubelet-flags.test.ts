@@ -4,7 +4,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import { formatBundleStamp, uploadStamp } from '../../src/steps/binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import { stepWork } from '../../src/steps/work.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const upload = stepWork['machines/upload']
 const stamp = (digest) => sha256(formatBundleStamp(digest, 'worker'))

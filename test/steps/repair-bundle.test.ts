@@ -6,7 +6,7 @@ import { formatBundleStamp, mixedBundleStamp } from '../../src/steps/binaries.js
 import { balancerBinaryPaths } from '../../src/steps/packaged-binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import { stepWork } from '../../src/steps/work.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 
 const upload = stepWork['machines/upload']
 const install = stepWork['machines/install']

@@ -7,7 +7,7 @@ import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import { reconcileAfterRestore } from '../../src/steps/after-restore.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { demo } from '../demo.js'
+import { demo } from '../support/demo.js'
 import { withEachRequestTimingOut } from './slow-api.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))

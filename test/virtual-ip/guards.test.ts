@@ -4,8 +4,8 @@ import { problemError } from '../../src/model/problem.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
 import { runPlanGuards } from '../../src/operate/change/guards.js'
 import { clusterWithPacemaker } from '../check/support/healthy.js'
-import { machine } from '../demo.js'
 import { buildBaseline, failingCheck, listProblemNames, planWith } from '../operate/baseline.js'
+import { machine } from '../support/demo.js'
 
 const listRefusals = (
   machines: string[],

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TestCa } from '../../client/support/certificates.js'
 import { freePort } from '../../client/support/etcd-cluster.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 
 /** Path of the versitygw binary. Without it, tests that need it are skipped with a message. */
 export const findS3ServerBinary = (): string | undefined => {
@@ -14,7 +14,7 @@ export const findS3ServerBinary = (): string | undefined => {
   if (path && existsSync(path)) return path
 
   console.warn(
-    'SKIPPED: tests against a real S3 server need QUORATE_S3_SERVER=/path/to/versitygw, built by `scripts/test s3`',
+    'SKIPPED: tests against a real S3 server need QUORATE_S3_SERVER=/path/to/versitygw, built by `scripts/test extended`',
   )
   return undefined
 }

@@ -11,7 +11,7 @@ import { observeCis } from '../../../src/observe/cis/observe.js'
 import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { partPath } from '../../../src/render/part.js'
 import { cli } from '../../cli/terminal.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const hardened = { ...demo, security: { profile: 'hardened' } }
 const withSource = (value, source = 'cp-1') => ({ source, value })

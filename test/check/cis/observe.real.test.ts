@@ -8,7 +8,7 @@ import { ApiServerPool } from '../../../src/observe/api-server-pool.js'
 import { observeCis } from '../../../src/observe/cis/observe.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 

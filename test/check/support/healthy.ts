@@ -13,7 +13,7 @@ import type { Observed, PodFacts } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
 import { apiEndpoints, listPodApiAddresses } from '../../../src/render/endpoint.js'
 import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
-import { demo, machine } from '../../demo.js'
+import { demo, machine } from '../../support/demo.js'
 
 /** With an address pool for Services, so that every check applies. */
 export const clusterWithPool: Cluster = {

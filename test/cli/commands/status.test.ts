@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { querySetAside } from '../../../src/operate/commands/status.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { sampleChecks, sampleObserved } from '../sample.js'
 import { cli } from '../terminal.js'
 

@@ -24,7 +24,7 @@ import { HttpClient } from '../../../src/client/http.js'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { loopbackDial } from '../../client/support/dial.js'
-import { neverMs } from '../../never.js'
+import { neverMs } from '../../support/never.js'
 import { cli, recorder } from '../terminal.js'
 
 const secret = 'planted0secret'

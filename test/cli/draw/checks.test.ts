@@ -7,7 +7,7 @@ import { hintContext } from '../../../src/model/hint-context.js'
 import type { Observed } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
 import { healthyLive, healthyObserved } from '../../check/support/healthy.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 /** The report about a lab after a failure. */
 const renderReport = (fail: (observed: Observed, live: Live) => void): string[] => {

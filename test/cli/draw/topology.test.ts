@@ -5,7 +5,7 @@ import { drawTopology } from '../../../src/cli/draw/topology.js'
 import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Cluster, Role } from '../../../src/model/cluster.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { sampleObserved } from '../sample.js'
 
 const style = (columns = 80) => ({

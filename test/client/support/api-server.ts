@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 import { loopbackDial } from './dial.js'
 import type { EtcdCluster } from './etcd-cluster.js'
 

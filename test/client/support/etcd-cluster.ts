@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { EtcdClient } from '../../../src/client/etcd.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 import { TestCa } from './certificates.js'
 import { loopbackDial } from './dial.js'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { etcdBinary, freePort } from '../../client/support/etcd-cluster.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 import { diagnose } from '../samples.js'
 
 const binary = etcdBinary()

@@ -4,7 +4,7 @@ import { expect, vi } from 'vitest'
 import { probeNamespace } from '../../../src/render/probe.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 import { AdmissionWebhook } from './admission-webhook.js'
 import { buildController, buildNamespace, sharedObjects } from './manifests.js'
 

@@ -7,7 +7,7 @@ import { packageFile } from '../../../src/package.js'
 
 /**
  * Tests the cgroup shell functions against plain files in the kernel's formats.
- * test/e2e/drill.test.ts uses real groups.
+ * test/machines/drill/short-drill.test.ts uses real groups.
  */
 
 let dir: string

@@ -16,7 +16,7 @@ import { labPaths } from '../../../src/lab/paths.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { example } from './support/examples.js'
-import '../../compile.js'
+import '../../support/compile.js'
 
 const host = example('hosted/host')
 

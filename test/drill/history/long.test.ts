@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
-import { neverMs } from '../../never.js'
+import { neverMs } from '../../support/never.js'
 import { simulate } from './simulate.js'
 
 it.each([

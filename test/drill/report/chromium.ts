@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 
 /** Path of the browser, or undefined if none is installed. */
 export const findChromium = (): string | undefined =>

@@ -5,7 +5,7 @@ import type {
   FaultReport,
 } from '../../../src/drill/report/drill-report.js'
 import type { Timing } from '../../../src/model/timing.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 export const timing: Timing = {
   name: 'fast',

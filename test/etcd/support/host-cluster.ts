@@ -28,7 +28,7 @@ import type { StepContext } from '../../../src/steps/context.js'
 import { etcdWalPath, initialiseEtcd } from '../../../src/steps/etcd.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { loopbackDial } from '../../client/support/dial.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 /** Each run has its own network, because members always use the same ports. */
 const network = `127.${1 + randomInt(254)}.${randomInt(255)}`

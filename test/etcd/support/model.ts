@@ -9,7 +9,7 @@ import type { CommandResult, Machine } from '../../../src/machine/machine.js'
 import { type Cluster, type MachineSpec, quorumSize } from '../../../src/model/cluster.js'
 import type { EtcdMemberFacts } from '../../../src/model/observed.js'
 import { etcdClientUrl, etcdPeerUrl } from '../../../src/render/etcd.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 /** A peer counts as connected after this time (etcd: HealthInterval). */
 const connectedMs = 5000

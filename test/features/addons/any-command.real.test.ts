@@ -13,21 +13,21 @@ import { getStateDir } from '../../../src/operate/state/state.js'
 import { stepWork } from '../../../src/steps/work.js'
 import { ApiServer } from '../../client/support/api-server.js'
 import { EtcdCluster } from '../../client/support/etcd-cluster.js'
-import { demo } from '../../demo.js'
-import { addonFiles, drafts, extras, finished } from '../../in-use/drafts.js'
-import { findHelm } from '../../in-use/helm.js'
+import { buildChangeRecord } from '../../operate/state-root.js'
+import { demo } from '../../support/demo.js'
+import { killChildProcess } from '../../support/kill-child.js'
+import { addonFiles, drafts, extras, finished } from '../../support/shop/drafts.js'
+import { findHelm } from '../../support/shop/helm.js'
 import {
   addonRecords,
   isQuorateObject,
   listUnexpectedChanges,
   ownRecords,
   snapshotObjects,
-} from '../../in-use/snapshot.js'
-import { killChildProcess } from '../../kill-child.js'
-import { buildChangeRecord } from '../../operate/state-root.js'
+} from '../../support/shop/snapshot.js'
 import { createAddonContext, objects } from './support/addons.js'
 
-// The part of test/changes/any-command.test.ts that needs no machines: what the steps of a command
+// The part of test/machines/guards/random-commands.test.ts that needs no machines: what the steps of a command
 // do to the objects of a cluster.
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-any-command-'))

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { builtInObjects } from '../../../src/features/addons/render/built-in.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const node = (n, overrides = {}) => ({
   name: `m-${n}`,

@@ -3,7 +3,7 @@ import type { KubernetesObject } from '../../../src/client/kubernetes-object.js'
 import { metallbObjects } from '../../../src/features/addons/render/metallb.js'
 import { clusterObjects } from '../../../src/render/addons.js'
 import { clusterWithPool } from '../../check/support/healthy.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 interface Spec {
   replicas?: number

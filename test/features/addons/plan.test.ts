@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { addonStage } from '../../../src/features/addons/plan.js'
 import { expandStages } from '../../../src/plan/expand.js'
-import { demo } from '../../demo.js'
 import { bootstrap } from '../../plan/bootstrap.js'
+import { demo } from '../../support/demo.js'
 
 describe('the steps of add-ons', () => {
   const slots = expandStages(demo, [...bootstrap, addonStage])

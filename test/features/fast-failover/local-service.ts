@@ -14,7 +14,7 @@ import { packageFile } from '../../../src/package.js'
 import { applyInWaves } from '../../../src/steps/server-side-apply.js'
 import { ApiServer } from '../../client/support/api-server.js'
 import { EtcdCluster } from '../../client/support/etcd-cluster.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 
 const port = 20_250
 

@@ -13,7 +13,7 @@ const exporter = '127.0.0.1:8407'
 const getOutputDir = (): string => join(root, 'monitoring')
 
 /**
- * The cluster has no spec.metrics, so nothing connects to it. test/changes/metrics.test.ts reads
+ * The cluster has no spec.metrics, so nothing connects to it. test/machines/features/metrics.test.ts reads
  * the token.
  */
 const write = (request: Partial<MetricsConfigRequest>) => {

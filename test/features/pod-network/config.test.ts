@@ -6,7 +6,7 @@ import {
 } from '../../../src/features/pod-network/config.js'
 import { getPodMtu } from '../../../src/features/pod-network/model.js'
 import { renderCniConfig } from '../../../src/render/cni.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const withNetwork = (network, fields = {}) => ({
   ...demo,

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { getNodePodCidr } from '../../../src/config/pod-cidr.js'
 import { networkFiles } from '../../../src/render/routes.js'
-import { machinesOnly } from '../../e2e/support.js'
-import { runInSandbox } from '../../real/inside.js'
+import { machinesOnly } from '../../support/lab/lab-state.js'
+import { runInSandbox } from '../../support/real/inside.js'
 
 const ipv6 = { podSubnet: 'fd00:10:244::/48', serviceSubnet: 'fd00:10:96::/112' }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import type { EventBody } from '../../../src/model/event.js'
 import { readObservedFiles } from '../../../src/operate/backup/observed-files.js'
-import { kubeadmObserved } from '../../kubeadm-observed.js'
+import { kubeadmObserved } from '../../support/kubeadm-observed.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-observed-files-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

@@ -26,7 +26,7 @@ import {
   type OnRestoreStage,
   type RestoredData,
 } from '../../../src/steps/restore.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { listProblemNames } from '../baseline.js'
 import { buildChangeRecord } from '../state-root.js'
 

@@ -15,8 +15,8 @@ import { createChecksWork, getObserveOptions } from '../../../src/operate/change
 import type { ChangeContext } from '../../../src/operate/change/context.js'
 import { findToleratedFailures } from '../../../src/operate/change/tolerated-failures.js'
 import { SimulatedCluster } from '../../check/support/simulated-cluster.js'
-import { demo } from '../../demo.js'
-import { neverMs } from '../../never.js'
+import { demo } from '../../support/demo.js'
+import { neverMs } from '../../support/never.js'
 import { buildBaseline, planWith } from '../baseline.js'
 
 const endpoints = controlPlanes(demo).map(({ address }) => `https://${address}:2379`)

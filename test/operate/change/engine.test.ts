@@ -65,7 +65,7 @@ describe('the tree of phases', () => {
 
 describe('a plan', () => {
   it('is empty after it was applied, in any cluster; and planning writes nothing', async () => {
-    // These machines cannot run Corosync. test/changes/pacemaker.test.ts tests the same on real
+    // These machines cannot run Corosync. test/machines/virtual-ip/pacemaker.test.ts tests the same on real
     // ones.
     const withoutCorosync = clusters.filter(({ balancer }) => balancer !== 'haproxy-pacemaker')
     await fc.assert(

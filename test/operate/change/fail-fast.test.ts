@@ -7,7 +7,7 @@ import { hasPassedAllChecks, observeBaseline } from '../../../src/operate/change
 import { createChecksWork } from '../../../src/operate/change/check-steps.js'
 import { createFailFastFleet } from '../../../src/operate/change/fail-fast.js'
 import { SimulatedCluster } from '../../check/support/simulated-cluster.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { buildBaseline, failingCheck, passingCheck } from '../baseline.js'
 
 const login = { address: '10.99.0.23', user: 'root', port: 22, said: 'no' }

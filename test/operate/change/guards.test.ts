@@ -12,7 +12,7 @@ import { type Baseline, observeBaseline } from '../../../src/operate/change/base
 import type { Intent } from '../../../src/operate/change/command.js'
 import { runIdentityGuards, runPlanGuards } from '../../../src/operate/change/guards.js'
 import { findToleratedFailures } from '../../../src/operate/change/tolerated-failures.js'
-import { demo, machine } from '../../demo.js'
+import { demo, machine } from '../../support/demo.js'
 import {
   buildBaseline,
   failingCheck,

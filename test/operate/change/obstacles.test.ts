@@ -4,7 +4,7 @@ import {
   evaluateStaleNodes,
   readUnmanagedNodes,
 } from '../../../src/operate/change/obstacles/nodes.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { buildBaseline, planWith } from '../baseline.js'
 
 const updates = (of: string) => ({ differences: [{ of, action: 'update', lines: [] }] })

@@ -19,7 +19,7 @@ import { getLockPath, getStateDir } from '../../../src/operate/state/state.js'
 import { exportCAs } from '../../../src/pki/cas.js'
 import { takeLock } from '../../../src/run/lock.js'
 import { buildLockOwner } from '../../../src/run/lock-owner.js'
-import { dryRunCases } from '../../changes/dry-run-cases.js'
+import { dryRunCases } from '../../support/lab/dry-run-cases.js'
 import { listProblemNames, planWith } from '../baseline.js'
 import {
   captureDryRunPlan,

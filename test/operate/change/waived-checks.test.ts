@@ -4,7 +4,7 @@ import { findWaivedChecks } from '../../../src/operate/change/waived-checks.js'
 import { expandStages } from '../../../src/plan/expand.js'
 import { rebootStages } from '../../../src/plan/reboot-phases.js'
 import { planRollout } from '../../../src/plan/rollout.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { failingCheck } from '../baseline.js'
 
 /** The gate of each machine, in the order in which the machines restart. */

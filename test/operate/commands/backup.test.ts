@@ -13,7 +13,7 @@ import { getStateDir } from '../../../src/operate/state/state.js'
 import { readCertificate } from '../../../src/pki/cas.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { caDigest } from '../../../src/render/identity.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-backup-'))
 

@@ -24,7 +24,7 @@ import { exportCAs, readCertificate } from '../../../src/pki/cas.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { caDigest } from '../../../src/render/identity.js'
 import { startRun } from '../../../src/run/journal.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restore-'))
 

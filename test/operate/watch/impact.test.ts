@@ -2,9 +2,9 @@ import { expect, it } from 'vitest'
 import { isCurrent } from '../../../src/model/snapshot.js'
 import { buildWatchSnapshot, createWatchCache } from '../../../src/operate/watch/cache.js'
 import { createImpactJob } from '../../../src/operate/watch/impact.js'
-import { demo } from '../../demo.js'
 import { generateCluster } from '../../impact/stored/cluster.js'
 import { respondWith, startPagedApi } from '../../impact/stored/paged-api.js'
+import { demo } from '../../support/demo.js'
 
 const minuteMs = 60_000
 

@@ -21,7 +21,7 @@ import {
   healthyLive,
   healthyObserved,
 } from '../../check/support/healthy.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 const nowMs = Date.parse(healthyObserved().at)
 

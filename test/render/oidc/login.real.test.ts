@@ -9,7 +9,7 @@ import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { partsDir } from '../../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { type OidcProvider, startProvider } from './provider.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { TestCa } from '../../client/support/certificates.js'
-import { killChildProcess } from '../../kill-child.js'
+import { killChildProcess } from '../../support/kill-child.js'
 
 export type OidcProvider = Awaited<ReturnType<typeof startProvider>>
 

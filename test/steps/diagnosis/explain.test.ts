@@ -3,7 +3,7 @@ import { getProblemTexts } from '../../../src/model/codes.js'
 import { hintContext } from '../../../src/model/hint-context.js'
 import { problem, problemError } from '../../../src/model/problem.js'
 import { explainFailedChecks, explainStepError } from '../../../src/steps/diagnosis/explain.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 import { crashingPod, crashingService, lines, runningService, toOutput } from './outputs.js'
 
 const etcdManifest = '/etc/kubernetes/manifests/etcd.yaml'

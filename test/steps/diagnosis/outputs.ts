@@ -1,7 +1,7 @@
 // Output of guest/observe/components.sh. The log lines are from the real components.
 
 import { parseComponents } from '../../../src/observe/components/facts.js'
-import { demo } from '../../demo.js'
+import { demo } from '../../support/demo.js'
 
 export const lines = {
   haproxy: `[ALERT]    (5968) : config : parsing [/etc/haproxy/haproxy.cfg:72] : unknown keyword 'hunter2' in 'frontend' section`,

@@ -7,8 +7,8 @@ import { findNewPodRegressions, measureNewPods } from '../../../src/steps/smoke-
 import { predictUntestable } from '../../../src/steps/smoke-test/testability.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { demo } from '../../demo.js'
 import { catchProblem, createAddonContext } from '../../features/addons/support/addons.js'
+import { demo } from '../../support/demo.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 const conditions = [{ type: 'Ready', status: 'True' }]

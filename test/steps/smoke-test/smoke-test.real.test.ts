@@ -16,8 +16,8 @@ import {
 import { configSmokeTestPaths } from '../../../src/steps/smoke-test/record.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { demo } from '../../demo.js'
 import { catchProblem, createAddonContext } from '../../features/addons/support/addons.js'
+import { demo } from '../../support/demo.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { monotonicMs } from '../../../../src/base/clock.js'
 import { type PlainResponse, sendHttp1Request } from '../../../../src/drill/probes/clients/http1.js'
-import { neverMs } from '../../../never.js'
+import { neverMs } from '../../../support/never.js'
 
 const statusLine = 'HTTP/1.1 200 OK\r\n'
 const fullResponse = `${statusLine}Content-Length: 2\r\n\r\nok`

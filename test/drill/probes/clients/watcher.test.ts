@@ -4,7 +4,7 @@ import { monotonicMs } from '../../../../src/base/clock.js'
 import type { WatchEvent } from '../../../../src/drill/history/index.js'
 import { defaultDeadlines } from '../../../../src/drill/probes/clients/protocol.js'
 import { Watcher } from '../../../../src/drill/probes/clients/watcher.js'
-import { neverMs } from '../../../never.js'
+import { neverMs } from '../../../support/never.js'
 import { TestApi } from '../support/api.js'
 import { FaultyProxy } from '../support/faulty-proxy.js'
 

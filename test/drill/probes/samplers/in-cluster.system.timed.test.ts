@@ -20,7 +20,7 @@ import {
 import { AgentResults } from '../../../../src/drill/probes/samplers/request-agents.js'
 import type { Sample } from '../../../../src/drill/probes/samples.js'
 import { runProcess } from '../../../../src/machine/process.js'
-import { neverMs } from '../../../never.js'
+import { neverMs } from '../../../support/never.js'
 import { FaultyProxy } from '../support/faulty-proxy.js'
 import { expectOutage, isLate } from '../support/outage.js'
 

@@ -4,7 +4,7 @@ import { MachineClock } from '../../../../src/drill/probes/samplers/clock.js'
 import { renderAddressWatchScript } from '../../../../src/drill/probes/samplers/owner-script.js'
 import { AddressOwnership } from '../../../../src/drill/probes/samplers/owners.js'
 import { runProcess } from '../../../../src/machine/process.js'
-import { neverMs } from '../../../never.js'
+import { neverMs } from '../../../support/never.js'
 
 const createSharedClock = (): MachineClock => new MachineClock(true, 0)
 const isRoot = process.getuid?.() === 0

@@ -14,7 +14,7 @@ import { runHelm } from '../../../../src/features/addons/steps/helm.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { ApiServer } from '../../../client/support/api-server.js'
 import { EtcdCluster } from '../../../client/support/etcd-cluster.js'
-import { findHelm } from '../../../in-use/helm.js'
+import { findHelm } from '../../../support/shop/helm.js'
 import { blockSecrets, catchProblem, createAddonContext, objects } from '../support/addons.js'
 
 describe('charts, with the real helm and a real API server without controllers', () => {

@@ -9,7 +9,7 @@ import { fakeFleet } from '../../../../src/machine/fake.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import { problemError } from '../../../../src/model/problem.js'
 import type { StepContext } from '../../../../src/steps/context.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 
 const [oldVersion, newVersion] = ['v1.36.3', 'v1.37.3']
 

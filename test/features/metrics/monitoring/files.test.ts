@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { monitoringFiles } from '../../../../src/features/metrics/monitoring/files.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 
 const token = 'the-secret-token'
 

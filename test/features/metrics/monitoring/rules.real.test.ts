@@ -11,7 +11,7 @@ import {
   renderPrometheusRules,
 } from '../../../../src/features/metrics/monitoring/rules.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 import { buildInputSeries, type FailuresAtMinute, type ScrapedTargets } from './scenario.js'
 
 const runbookUrl = 'https://docs.example/codes.md'

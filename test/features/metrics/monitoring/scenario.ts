@@ -20,7 +20,7 @@ const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 const balancers = ['lb-1', 'lb-2']
 
 /**
- * A model of how the components react to what is broken. test/changes/metrics.test.ts has the real
+ * A model of how the components react to what is broken. test/machines/features/metrics.test.ts has the real
  * ones.
  */
 const modelState = (broken: readonly string[]) => {

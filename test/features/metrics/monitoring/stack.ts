@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { parse, stringify } from 'yaml'
 import type { Rules } from '../../../../src/features/metrics/monitoring/rules.js'
-import { killChildProcess } from '../../../kill-child.js'
+import { killChildProcess } from '../../../support/kill-child.js'
 
 export interface Notification {
   status: 'firing' | 'resolved'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { identifyHost } from '../../../../src/discover/identity.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
-import { staleNode } from '../../../e2e/leftovers.js'
+import { staleNode } from '../../../support/lab/leftovers.js'
 import { kubeadmCluster } from './kubeadm-cluster.js'
 
 const listHints = (discovery): string => {

@@ -5,7 +5,7 @@ import { findToleratedFailures } from '../../../../src/operate/change/tolerated-
 import { buildQuotaOnlyCluster } from '../../../../src/operate/reconcile/plan/full-etcd.js'
 import { validateFullEtcd } from '../../../../src/operate/reconcile/validation/etcd-quota.js'
 import { disarmNoSpace } from '../../../../src/steps/etcd-space.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 import { buildBaseline, failingCheck, listProblemNames } from '../../baseline.js'
 
 const gibibyte = 1024 ** 3

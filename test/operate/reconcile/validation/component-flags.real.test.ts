@@ -10,8 +10,8 @@ import { validateComponentFlags } from '../../../../src/operate/reconcile/valida
 import { renderEtcdConfig } from '../../../../src/render/etcd.js'
 import { apiServerBinary } from '../../../client/support/api-server.js'
 import { etcdBinary, freePort } from '../../../client/support/etcd-cluster.js'
-import { killChildProcess } from '../../../kill-child.js'
 import { fast, named, stacked } from '../../../render/clusters.js'
+import { killChildProcess } from '../../../support/kill-child.js'
 
 const binaries = { etcd: etcdBinary(), 'kube-apiserver': apiServerBinary() }
 

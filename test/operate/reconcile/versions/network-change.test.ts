@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import type { Baseline } from '../../../../src/operate/change/baseline.js'
 import { validateNetworkChange } from '../../../../src/operate/reconcile/versions/network-change.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 import { buildBaseline, failingCheck } from '../../baseline.js'
 import { buildChangeRecord } from '../../state-root.js'
 

@@ -9,7 +9,7 @@ import { isDowngrade } from '../../../../src/operate/reconcile/validation/suppor
 import { postponeUpgradeRefusals } from '../../../../src/operate/reconcile/versions/unfinished-upgrade.js'
 import { writeApplied, writeIntended } from '../../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
-import { demo } from '../../../demo.js'
+import { demo } from '../../../support/demo.js'
 import { buildBaseline, listProblemNames, planWith } from '../../baseline.js'
 import { buildChangeRecord, newStateForEachTest } from '../../state-root.js'
 

@@ -1,3 +1,0 @@
-import { withEtcd } from '../etcd/other-version.js'
-
-await withEtcd('3.7')

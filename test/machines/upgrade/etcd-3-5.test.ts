@@ -1,0 +1,3 @@
+import { withEtcd } from '../../support/lab/other-etcd-version.js'
+
+await withEtcd('3.5')
