@@ -1,7 +1,7 @@
 // The ledger says when each slow test file last passed:
 //   "test/machines/backup/restore.test.ts": { "passed": COMMIT, "seconds": 40, "failed": COMMIT }
-// `passed` and `seconds` are those of the last complete pass. `failed` is present if the file has
-// failed since.
+// `passed` and `seconds` are those of the last complete pass, but a run with --release keeps the
+// `seconds`. `failed` is present if the file has failed since.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -110,6 +110,7 @@ export const openLedger = (root, files) => {
   }
 
   return {
+    read,
     tree,
 
     /**
@@ -128,20 +129,24 @@ export const openLedger = (root, files) => {
     /**
      * Call this before a whole file runs, and pass the outcome to the returned function. If that
      * records nothing, it returns the reason.
-     * @type {(file: string) => (result: { passed: number, failures: string[], skips: string[], ms: number }) => string | undefined}
+     * @type {(file: string) => (result: { passed: number, failures: string[], skips: string[], ms: number, isRelease?: boolean }) => string | undefined}
      */
     begin: (file) => {
       if (!files.includes(file)) return () => undefined
 
       const before = tree()
-      return ({ passed, failures, skips, ms }) => {
+      return ({ passed, failures, skips, ms, isRelease }) => {
         const { commit, obstacle } = before.obstacle ? before : tree()
         if (obstacle) return obstacle
         if (commit !== before.commit) return 'another commit was checked out during the run'
 
-        if (failures.length > 0) write(file, { ...read()[file], failed: commit })
+        const previous = read()[file]
+        // The longest variants would mislead those who plan an ordinary run.
+        const seconds = (isRelease && previous?.seconds) || Math.round(ms / 1000)
+
+        if (failures.length > 0) write(file, { ...previous, failed: commit })
         else if (skips.length > 0 || passed === 0) return 'a skipped test has not passed'
-        else write(file, { passed: commit, seconds: Math.round(ms / 1000) })
+        else write(file, { passed: commit, seconds })
 
         return undefined
       }

@@ -1,14 +1,14 @@
 // Runs the stages that the command line names. scripts/test describes its arguments.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { parseArgs } from 'node:util'
 import { choose } from './choose.mjs'
+import { readCommand } from './command.mjs'
 import { expectedSkips } from './expected-skips.mjs'
 import { openLedger } from './ledger.mjs'
 import { endPrograms, runProgram } from './process.mjs'
 import { isSlow, testFiles } from './projects.mjs'
 import { runStages } from './run-stages.mjs'
 import { sets, stages } from './stages.mjs'
-import { describeEntry, runStalest } from './stale.mjs'
+import { runStalest } from './stale.mjs'
 import { summary } from './summary.mjs'
 import { reports, runFiles } from './vitest.mjs'
 
@@ -16,63 +16,24 @@ const totals = `${reports}/totals.json`
 const files = testFiles()
 const selectStages = (args) => choose(args, { stages, sets, files })
 const ledger = openLedger(process.cwd(), files.filter(isSlow))
-
-const parseMinutes = (text, label) => {
-  const minutes = Number(text ?? Number.POSITIVE_INFINITY)
-  if (!(minutes > 0)) throw new Error(`${label} must be a number of minutes, not "${text}"`)
-  return minutes
-}
-
-const readStale = ([minutes, ...rest], { list }) => {
-  if (rest.length > 0) {
-    throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
-  }
-
-  const stale = {
-    minutes: parseMinutes(minutes, 'the word after stale'),
-    entries: ledger.stalest(),
-  }
-  const { obstacle } = ledger.tree()
-  if (obstacle && !list) {
-    throw new Error(
-      `no result would be recorded, because ${obstacle}. Commit, or use another worktree`,
-    )
-  }
-
-  return stale
-}
-
-const readCommand = () => {
-  const { values, positionals: args } = parseArgs({
-    allowPositionals: true,
-    options: { continue: { type: 'boolean' }, list: { type: 'boolean' } },
-  })
-  const minutes = parseMinutes(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
-
-  if (values.continue && !existsSync(totals)) {
-    throw new Error('there is no finished run to continue: leave out --continue')
-  }
-  if (args[0] === 'stale') return { ...values, minutes, stale: readStale(args.slice(1), values) }
-
-  return { ...values, minutes, chosen: selectStages(args.length > 0 ? args : ['basic']) }
-}
+const hasFailure = (rows) => rows.some((row) => row.failures.length > 0)
 
 let command
 
 try {
-  command = readCommand()
+  command = readCommand(process.argv.slice(2), { files, ledger })
+  if (command.continue && !existsSync(totals)) {
+    throw new Error('there is no finished run to continue: leave out --continue')
+  }
 } catch (error) {
   console.error(error.message)
   process.exit(2)
 }
 
-if (command.list) {
-  for (const entry of command.stale?.entries ?? []) console.log(describeEntry(entry))
-  for (const stage of command.chosen ?? []) {
-    console.log([stage.name, ...(stage.machines ? stage.files : [])].join('\n  '))
-  }
-  process.exit(0)
-}
+if (command.list || command.printsListing) console.log(command.listing)
+if (command.list) process.exit(0)
+
+if (command.release) process.env.QUORATE_TEST_RELEASE = '1'
 
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => process.exit(130))
 process.on('exit', endPrograms)
@@ -86,6 +47,7 @@ const { begunMs, rows: earlierRows } = command.continue
 
 const context = {
   isCi: Boolean(process.env.CI),
+  isRelease: process.env.QUORATE_TEST_RELEASE === '1',
   isRoot: process.getuid() === 0,
   nowMs: Date.now,
   endMs: begunMs + command.minutes * 60_000,
@@ -116,6 +78,10 @@ if (command.stale) {
       : []
 } else {
   rows = await runStages(command.chosen, context, earlierRows)
+  if (command.chosenAfterPass && !hasFailure(rows)) {
+    rows = await runStages(command.chosenAfterPass, context, rows)
+  }
+
   omissions = stages
     .filter(({ name, owns }) => owns && !rows.some((row) => row.name === name))
     .map(({ name }) => name)
@@ -124,4 +90,4 @@ if (command.stale) {
 writeFileSync(totals, JSON.stringify({ begunMs, rows }))
 
 console.log(summary(rows, omissions))
-process.exitCode = rows.some((row) => row.failures.length > 0) ? 1 : 0
+process.exitCode = hasFailure(rows) ? 1 : 0

@@ -39,7 +39,7 @@ const runAlone = async (stage, file, context) => {
   // The ledger gets the first attempt, unless the end of the whole run has cut it short.
   const obstacle =
     context.nowMs() < context.endMs
-      ? record({ ...result, ms: context.nowMs() - startedMs })
+      ? record({ ...result, ms: context.nowMs() - startedMs, isRelease: context.isRelease })
       : undefined
   if (obstacle) context.say(`== ${file} is not recorded in the ledger: ${obstacle}`)
 

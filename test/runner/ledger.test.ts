@@ -62,6 +62,15 @@ describe('the ledger', () => {
     expect(entries()).toEqual({ [a]: { passed: secondCommit, seconds: 7 } })
   })
 
+  it('keeps the time of the ordinary variant after a pass for a release', () => {
+    const { ledger, entries, commit } = createRepository()
+    ledger.begin(a)(pass)
+
+    const passed = commit()
+    for (const file of [a, b]) ledger.begin(file)({ ...pass, ms: 900_000, isRelease: true })
+    expect(entries()).toEqual({ [a]: { passed, seconds: 42 }, [b]: { passed, seconds: 900 } })
+  })
+
   it('records no file with a skipped test, and no file of npm test', () => {
     const { ledger, entries } = createRepository()
     expect(ledger.begin(a)({ ...pass, skips: ['one case'] })).toContain('skipped')
