@@ -67,8 +67,10 @@ const buildRounds = async (
 }
 
 /**
- * The phases of each round. A feature is one line, and adds nothing if the cluster does not use it.
- * Stages overlap where their phases do not wait for each other.
+ * The phases of each round. Stages overlap where their phases do not wait for each other.
+ *
+ * A feature's line adds only its own phases, and none if the cluster does not use it. For its
+ * files, objects and other effects, see "What else a feature changes" in CONTRIBUTING.md.
  */
 export const buildApplyTree = async (
   session: Session,
