@@ -1,6 +1,8 @@
 // The probability model behind `quorate advise`: the expected yearly API downtime of a control
 // plane topology, from how often machines fail and how long repairs, failovers and reboots take.
 
+import { sum } from '../base/sum.js'
+
 export const yearMs = 365.25 * 86_400_000
 
 /**
@@ -70,8 +72,6 @@ const listStateProbabilities = ({ size, needed }: Group, downProbability: number
       downProbability ** downCount *
       (1 - downProbability) ** (size - downCount),
   )
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
 interface GroupEstimate extends Group {
   availability: number

@@ -50,6 +50,19 @@ export const rangesOverlap = (a: Range, b: Range): boolean => a.first <= b.last 
 export const isInRange = (address: number, range: Range): boolean =>
   address >= range.first && address <= range.last
 
+const includesAddress = (range: Range | undefined, text: string): boolean => {
+  const address = parseAddress(text)
+  return range !== undefined && address !== undefined && isInRange(address, range)
+}
+
+/** False if the address or the subnet is invalid. */
+export const isInSubnet = (address: string, subnet: string): boolean =>
+  includesAddress(parseCidr(subnet), address)
+
+/** False if the address or the pool is invalid. See `parsePool`. */
+export const isInPool = (address: string, pool: string): boolean =>
+  includesAddress(parsePool(pool), address)
+
 /** Parses a subnet that has already been validated. */
 const requireSubnet = (text: string): Range & { length: number } => {
   const subnet = parseCidr(text)
@@ -75,3 +88,7 @@ export const getAddressAt = (subnet: string, offset: number): string => {
  */
 export const subnetsOverlap = (a: string, b: string): boolean =>
   rangesOverlap(requireSubnet(a), requireSubnet(b))
+
+/** Like `subnetsOverlap`, but false if either subnet is invalid. */
+export const subnetsOverlapIfValid = (a: string, b: string): boolean =>
+  parseCidr(a) !== undefined && parseCidr(b) !== undefined && subnetsOverlap(a, b)

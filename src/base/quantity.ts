@@ -27,3 +27,5 @@ export const parseMilliValue = (quantity = '0'): number => {
 
 /** Rounds a size to whole MiB, for messages. */
 export const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+
+export const formatMebibytes = (bytes: number): string => `${toMebibytes(bytes)} MiB`

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
+import { looksLikeLoopback, stripBrackets } from '../base/host.js'
 import { fallBackTo } from '../base/trace.js'
 import { findProxyInEnvironment } from '../client/proxy.js'
 import { getAgentOptions } from './download-agents.js'
@@ -29,7 +30,7 @@ export const findDownloadProxy = (
   url: URL,
   env: NodeJS.ProcessEnv = process.env,
 ): URL | undefined =>
-  /^(localhost|127\..*|\[::1\])$/.test(url.hostname) ? undefined : findProxyInEnvironment(url, env)
+  looksLikeLoopback(stripBrackets(url.hostname)) ? undefined : findProxyInEnvironment(url, env)
 
 const getHttpModule = ({ protocol }: URL): typeof http | typeof https =>
   protocol === 'https:' ? https : http

@@ -1,4 +1,5 @@
 import { parse } from 'yaml'
+import { stripBrackets } from '../base/host.js'
 import { discardError } from '../base/trace.js'
 
 export type KubeconfigFields = Record<string, unknown>
@@ -70,7 +71,7 @@ export const parseHostAndPort = (
   const fallbackPort = hasExplicitPort ? schemePort : (defaultPort ?? schemePort)
   const port = Number(url.port) || fallbackPort
 
-  return { host: url.hostname.replace(/^\[|\]$/g, ''), port }
+  return { host: stripBrackets(url.hostname), port }
 }
 
 /** The server of the current context. Undefined if the text is not a usable kubeconfig. */

@@ -4,10 +4,9 @@ import { request } from 'node:http'
 import { BlockList, isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { describeError } from '../base/describe-error.js'
+import { stripBrackets } from '../base/host.js'
 import { type CallState, EndpointAgent } from './connection.js'
 import type { Dial } from './transport.js'
-
-const stripBrackets = (host: string): string => host.replace(/^\[|\]$/g, '')
 
 /**
  * Whether an entry of NO_PROXY matches a URL. An entry is `*`, a name with its subdomains, an

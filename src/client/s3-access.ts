@@ -3,6 +3,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { rootCertificates } from 'node:tls'
 import { parseIniSection } from '../base/ini.js'
+import { readOrEmpty } from '../base/read-or-empty.js'
 import { fallBackTo } from '../base/trace.js'
 import { findConnectProxy } from './proxy.js'
 
@@ -31,8 +32,6 @@ export const getS3Server = ({
 })
 
 const systemCABundlePath = '/etc/ssl/certs/ca-certificates.crt'
-
-const readOrEmpty = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
 /** Reads a file with secrets, which only its owner may read. A missing file is empty. */
 const readSecretFile = async (path: string): Promise<string> => {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
+import { stripBrackets } from '../base/host.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { HttpClient } from './http.js'
@@ -94,7 +95,7 @@ export class S3Client {
 
     const { protocol, hostname, port } = this.#base
     const isTls = protocol === 'https:'
-    const host = hostname.replace(/^\[|\]$/g, '')
+    const host = stripBrackets(hostname)
 
     // Servers with several names choose their certificate by this name. It must not be an address
     // (RFC 6066, section 3).

@@ -16,7 +16,7 @@ import {
 } from '../model/cluster.js'
 import { type Section, type Settings, sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
-import { type LocalFile, readOrEmpty } from './local-files.js'
+import { type LocalFile, readOrEmptySync } from './local-files.js'
 import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
 
 /**
@@ -124,7 +124,7 @@ export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
 
 const convertPlugin = (plugin: NonNullable<Wire['spec']['network']>['plugin']): NetworkPlugin =>
   typeof plugin === 'object'
-    ? { kind: 'manifest', path: plugin.manifest, text: readOrEmpty(plugin.manifest) }
+    ? { kind: 'manifest', path: plugin.manifest, text: readOrEmptySync(plugin.manifest) }
     : { kind: plugin ?? defaults.plugin }
 
 const convertExtraArgs = ({
@@ -139,7 +139,7 @@ const convertExtraArgs = ({
 
 const readTextFiles = (files: readonly LocalFile[]): Record<string, string> =>
   Object.fromEntries(
-    files.filter(({ holds }) => holds === 'text').map(({ path }) => [path, readOrEmpty(path)]),
+    files.filter(({ holds }) => holds === 'text').map(({ path }) => [path, readOrEmptySync(path)]),
   )
 
 const convertService = (

@@ -14,7 +14,7 @@ const resolvePath = (file: string, path: string): string =>
 /**
  * Returns '' for an unreadable file, because rules/files.ts reports that error with its position.
  */
-export const readOrEmpty = (path: string): string => {
+export const readOrEmptySync = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

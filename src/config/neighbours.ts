@@ -1,6 +1,12 @@
 // Finds conflicts between the cluster files of several clusters that share one network.
 
-import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../base/ipv4.js'
+import {
+  isInRange,
+  parseAddress,
+  parsePool,
+  rangesOverlap,
+  subnetsOverlapIfValid,
+} from '../base/ipv4.js'
 import { usesVxlan } from '../features/pod-network/model.js'
 import { type Cluster, listApiEndpointAddresses, listApiEndpoints } from '../model/cluster.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -19,12 +25,6 @@ const endpointPath: FieldPath = ['spec', 'endpoint', 'address']
 const routerIdPath: FieldPath = ['spec', 'virtualRouterId']
 const podSubnetPath: FieldPath = ['spec', 'network', 'podSubnet']
 const etcdPrefixPath: FieldPath = ['spec', 'etcd', 'external', 'prefix']
-
-const subnetsOverlap = (subnet: string, otherSubnet: string): boolean => {
-  const block = parseCidr(subnet)
-  const otherBlock = parseCidr(otherSubnet)
-  return block !== undefined && otherBlock !== undefined && rangesOverlap(block, otherBlock)
-}
 
 /**
  * Whether pod addresses are visible on the machine network. A user's own network plugin may
@@ -140,7 +140,7 @@ const findConflicts = (cluster: Cluster, other: Cluster): Finding[] => {
 
   const subnet = cluster.network.podSubnet
   const otherSubnet = other.network.podSubnet
-  if (routesPods(cluster) && routesPods(other) && subnetsOverlap(subnet, otherSubnet)) {
+  if (routesPods(cluster) && routesPods(other) && subnetsOverlapIfValid(subnet, otherSubnet)) {
     findings.push(
       errorAt('shared-pod-subnet', podSubnetPath, { subnet, otherSubnet, other: other.name }),
     )

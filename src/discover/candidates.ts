@@ -3,6 +3,7 @@
 
 import { isIPv4 } from 'node:net'
 import { groupBy } from '../base/group-by.js'
+import { looksLikeLoopback } from '../base/host.js'
 import { parseHostAndPort } from '../client/kubeconfig.js'
 import { findEndpointInstance, findEndpointProxy } from '../doctor/live/balancers.js'
 import {
@@ -12,7 +13,6 @@ import {
   getNodeInternalIp,
   getResolvedAddresses,
   isControlPlaneNode,
-  isLoopback,
   listDiscoveredApiServers,
   listMirrorPods,
 } from '../doctor/live/topology.js'
@@ -70,7 +70,9 @@ const findEtcdCandidates = (discovery: DiscoveredTopology): HostCandidate[] => {
   const members = discovery.etcd?.find((status) => status.members)?.members
   if (members) {
     return members.flatMap(({ clientUrls, peerUrls }) => {
-      const routableUrl = clientUrls.find((url) => !isLoopback(parseHostAndPort(url)?.host ?? ''))
+      const routableUrl = clientUrls.find(
+        (url) => !looksLikeLoopback(parseHostAndPort(url)?.host ?? ''),
+      )
       return resolveCandidates(discovery, routableUrl ?? peerUrls[0], ['etcd'])
     })
   }
@@ -135,7 +137,9 @@ export const findHostCandidates = (discovery: DiscoveredTopology): HostCandidate
   ]
   const newCandidates = candidates.filter(
     ({ address }) =>
-      isIPv4(address) && !isLoopback(address) && !hosts.some((host) => hasAddress(host, address)),
+      isIPv4(address) &&
+      !looksLikeLoopback(address) &&
+      !hosts.some((host) => hasAddress(host, address)),
   )
 
   return [...groupBy(newCandidates, ({ address }) => address)].map(([address, duplicates]) => ({
@@ -156,7 +160,7 @@ export const guessEndpointHolder = (discovery: DiscoveredTopology): HostCandidat
   if (
     !endpoint ||
     !address ||
-    isLoopback(address) ||
+    looksLikeLoopback(address) ||
     findSoleApiServer(discovery, endpoint) ||
     hosts.some((host) => hasAddress(host, address))
   ) {

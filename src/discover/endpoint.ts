@@ -1,3 +1,4 @@
+import { looksLikeLoopback } from '../base/host.js'
 import { findKubeconfigServer, parseHostAndPort } from '../client/kubeconfig.js'
 import { readVrrpInstances } from '../doctor/keepalived/instances.js'
 import { getRecordedEndpoint } from '../doctor/live/kubeadm-records.js'
@@ -5,7 +6,6 @@ import {
   type DiscoveredTopology,
   findSoleApiServer,
   getResolvedAddresses,
-  isLoopback,
   listDiscoveredApiServers,
 } from '../doctor/live/topology.js'
 import { listPacemakerAddresses } from '../doctor/pacemaker/hosts.js'
@@ -62,7 +62,8 @@ export const discoverEndpoint = (discovery: DiscoveredTopology): Discovery['endp
   ].flat()
 
   const routableCandidates = candidates.filter(
-    ({ host }) => !isLoopback(host) && !getResolvedAddresses(discovery, host).some(isLoopback),
+    ({ host }) =>
+      !looksLikeLoopback(host) && !getResolvedAddresses(discovery, host).some(looksLikeLoopback),
   )
   const endpoint =
     routableCandidates.find((candidate) => !findSoleApiServer(discovery, candidate)) ??

@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
 import { describeError } from '../base/describe-error.js'
+import { looksLikeLoopback } from '../base/host.js'
 import { trustedCAs } from '../bundle/trusted-cas.js'
 import {
   getPemField,
@@ -50,8 +51,7 @@ export const rejectKubeconfig =
 const chooseProxy = (cluster: KubeconfigFields, url: URL, host: string): URL | undefined => {
   if (cluster['proxy-url']) return new URL(String(cluster['proxy-url']))
 
-  const isLocal = /^(127\.|localhost$|::1$)/.test(host)
-  return isLocal ? undefined : findConnectProxy(url, process.env)
+  return looksLikeLoopback(host) ? undefined : findConnectProxy(url, process.env)
 }
 
 const readPem = async (

@@ -2,10 +2,11 @@
 
 import { isIP } from 'node:net'
 import { describeError } from '../base/describe-error.js'
+import { looksLikeLoopback } from '../base/host.js'
 import { EtcdClient } from '../client/etcd.js'
 import { findKubeconfigServer, parseHostAndPort } from '../client/kubeconfig.js'
 import type { Dial } from '../client/transport.js'
-import { findApiServerOnHost, getResolvedAddresses, isLoopback } from '../doctor/live/topology.js'
+import { findApiServerOnHost, getResolvedAddresses } from '../doctor/live/topology.js'
 import type { Machine } from '../machine/machine.js'
 import {
   type Discovery,
@@ -65,7 +66,7 @@ export const queryApi = async ({
     const server = findKubeconfigServer(findHostFileText(host, path))
     const kubeconfigServers = server
       ? getResolvedAddresses({ hosts }, server.host, host)
-          .filter((address) => !isLoopback(address))
+          .filter((address) => !looksLikeLoopback(address))
           .map((address) => ({ address, port: server.port }))
       : []
 
@@ -100,10 +101,11 @@ const queryMembers = async (
     const server = parseHostAndPort(url, 2379)
     if (!server) return []
 
-    const [address = server.host] = isLoopback(server.host)
+    const [address = server.host] = looksLikeLoopback(server.host)
       ? [host.live.address]
       : getResolvedAddresses({ hosts }, server.host, host)
-    const name = isIP(server.host) || isLoopback(server.host) ? {} : { serverName: server.host }
+    const name =
+      isIP(server.host) || looksLikeLoopback(server.host) ? {} : { serverName: server.host }
 
     const client = new EtcdClient({
       host: address,
@@ -133,7 +135,7 @@ const queryMembers = async (
     if (!members) throw new Error(statuses[0]?.error ?? 'the API server has no --etcd-servers')
 
     const chooseRoutableUrl = (urls: string[]): string | undefined =>
-      urls.find((url) => !isLoopback(parseHostAndPort(url)?.host ?? '')) ?? urls[0]
+      urls.find((url) => !looksLikeLoopback(parseHostAndPort(url)?.host ?? '')) ?? urls[0]
 
     return await observeEtcd(
       members.flatMap(({ clientUrls }) => connectToMember(chooseRoutableUrl(clientUrls))),

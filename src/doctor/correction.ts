@@ -8,6 +8,10 @@ export interface Located {
   at: Position
 }
 
+export const toLocated = ({ file, line }: { file: { path: string }; line: number }): Located => ({
+  at: { file: file.path, line },
+})
+
 /**
  * Returns builders for the lines of a correction. A line outside the finding's own file is named
  * together with its file.

@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'
+import { stripBrackets } from '../base/host.js'
 import {
   type KubeconfigFields as Fields,
   getPemField,
@@ -24,7 +25,8 @@ export interface KubernetesAccess {
   namespace?: string
 }
 
-const readCredentialFile = (path: string): string => {
+/** Throws lock-credentials-invalid. */
+export const readCredentialFile = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
   } catch (cause) {
@@ -70,7 +72,7 @@ export const parseStoreUrl = (
     }
 
     return {
-      host: hostname.replace(/^\[|\]$/g, ''),
+      host: stripBrackets(hostname),
       port: Number(port) || defaultPort,
       secure: protocol === 'https:',
     }

@@ -1,7 +1,7 @@
 // Validates the flags of `quorate elect`, and creates the etcd or Kubernetes lock from them.
 
 import { randomUUID } from 'node:crypto'
-import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { accessSync, constants, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
 import { discardError } from '../base/trace.js'
@@ -12,6 +12,7 @@ import { EtcdLock } from './etcd-lock.js'
 import {
   type KubernetesAccess,
   parseStoreUrl,
+  readCredentialFile,
   readInClusterAccess,
   readKubeconfig,
 } from './kubeconfig.js'
@@ -43,18 +44,6 @@ export const createElectionCandidate = (identity?: string): ElectionCandidate =>
   return { identity: identity || `${hostname()}-${process.pid}-${instance.slice(0, 6)}`, instance }
 }
 
-const readPem = (path: string): string => {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (cause) {
-    throw problemError(
-      'lock-credentials-invalid',
-      { path, reason: (cause as Error).message },
-      { cause },
-    )
-  }
-}
-
 const openEtcdLock = (
   location: LockLocation,
   candidate: ElectionCandidate,
@@ -84,9 +73,9 @@ const openEtcdLock = (
   }
 
   const readTls = (): TlsIdentity => ({
-    ca: readPem(location.cacert ?? '/dev/null'),
+    ca: readCredentialFile(location.cacert ?? '/dev/null'),
     ...(location.cert && location.key
-      ? { cert: readPem(location.cert), key: readPem(location.key) }
+      ? { cert: readCredentialFile(location.cert), key: readCredentialFile(location.key) }
       : {}),
   })
 

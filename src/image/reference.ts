@@ -63,7 +63,7 @@ export const nameByDigest = (name: string, digest: string): string =>
 
 const stripPort = (registry: string): string => registry.replace(/:\d+$/, '')
 
-export const isLoopback = (registry: string): boolean =>
+export const isLoopbackRegistry = (registry: string): boolean =>
   /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(stripPort(registry))
 
 /**

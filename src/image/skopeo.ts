@@ -10,7 +10,7 @@ import { findFileSize, withScratchDirectory, writeBlob } from './blobs.js'
 import { findRegistryLogin } from './logins.js'
 import { type Manifest, parseManifest } from './manifest.js'
 import { PullError, parsePullError } from './pull-error.js'
-import { formatImageName, type ImageReference, isLoopback } from './reference.js'
+import { formatImageName, type ImageReference, isLoopbackRegistry } from './reference.js'
 
 /**
  * skopeo talks to registries, so the proxy, CAs, mirrors and signature policy
@@ -66,7 +66,7 @@ const runSkopeo = async (
     else if (loginError) flags.push(`${flagPrefix}no-creds`)
 
     // Like Docker and containerd, accept plain HTTP on loopback.
-    if (isLoopback(registry)) flags.push(`${flagPrefix}tls-verify=false`)
+    if (isLoopbackRegistry(registry)) flags.push(`${flagPrefix}tls-verify=false`)
 
     const argv = withParentDeathSignal([
       '/usr/bin/env',

@@ -2,6 +2,7 @@
 // with one shell script, and parses its `TAG VALUE` output.
 
 import { toGoArch } from '../base/architecture.js'
+import { countCpus } from '../base/cpu-list.js'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import type { Machine } from '../machine/machine.js'
@@ -84,13 +85,6 @@ export const hasAnyVirtualIp = (
 const getCertainSkewMs = (upperBoundMs: number, lowerBoundMs: number): number =>
   Math.max(lowerBoundMs, Math.min(upperBoundMs, 0))
 
-/** Number of elements in a kernel list such as "0-3,6". */
-const countCpus = (list: string): number =>
-  list.split(',').reduce((count, range) => {
-    const [first = Number.NaN, last = first] = range.split('-').map(Number)
-    return count + (Number.isNaN(last - first) ? 0 : last - first + 1)
-  }, 0)
-
 /** Stores the value of one `TAG VALUE` line in `facts`. */
 const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
   switch (tag) {
@@ -111,7 +105,7 @@ const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
       break
     case 'online':
       // The kernel's list of online CPUs.
-      facts.cpus = countCpus(value)
+      facts.cpus = countCpus(value, 0)
       break
     case 'memory':
       facts.memoryBytes = (Number(value) || 0) * 1024

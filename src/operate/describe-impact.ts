@@ -9,8 +9,8 @@ import type {
   Recovery,
   ServiceImpact,
   WorkloadImpact,
-  WorkloadReference,
 } from '../impact/report.js'
+import { formatWorkload } from '../impact/workloads.js'
 import type { PredictedLoss } from '../model/snapshot.js'
 
 /** Names the first few, and counts the others: "a, b, c and 4 more". */
@@ -39,9 +39,6 @@ const describeRecovery = (recovery: Recovery): Pick<PredictedLoss, 'outcome' | '
   outcome: describeOutcome(recovery),
   cause: recovery.message,
 })
-
-const formatWorkload = ({ kind, namespace, name }: WorkloadReference): string =>
-  `${kind} ${namespace}/${name}`
 
 const functionNames: Readonly<Record<ClusterFunctionImpact['kind'], string>> = {
   'control-plane': 'Control plane',

@@ -5,6 +5,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { access, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { splitPemBlocks } from '../base/pem.js'
+import { readOrEmpty } from '../base/read-or-empty.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { readEncryption, serializeSharedKeys } from '../features/encryption/render.js'
@@ -127,12 +128,10 @@ export const caFileNames = [
  */
 export const crossSignedName = 'ca-cross-signed.pem'
 
-const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
-
 /** Reads all CA files by name, for another operator or a backup. */
 export const exportCAs = async (dir: string): Promise<Record<string, string>> => {
   const entries = caFileNames.map(async (name) => [name, await readFile(caPath(dir, name), 'utf8')])
-  const crossSigned = await readOptional(caPath(dir, crossSignedName))
+  const crossSigned = await readOrEmpty(caPath(dir, crossSignedName))
   return {
     ...Object.fromEntries(await Promise.all(entries)),
     ...(crossSigned ? { [crossSignedName]: crossSigned } : {}),
@@ -147,7 +146,7 @@ export const exportCAs = async (dir: string): Promise<Record<string, string>> =>
 export const casDigest = async (dir: string, { external }: Cluster['etcd']): Promise<string> => {
   // With external etcd, each computer has its own unused etcd CA, so it is left out.
   const names = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub', ...(external ? [] : ['etcd/ca.crt'])]
-  const texts = await Promise.all(names.map((name) => readOptional(caPath(dir, name))))
+  const texts = await Promise.all(names.map((name) => readOrEmpty(caPath(dir, name))))
   const encryption = serializeSharedKeys(await readEncryption(dir))
 
   return sha256(
@@ -216,7 +215,7 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
   const serviceAccount = getSigningFiles(
     await readPairs('sa.pub', 'sa.key', (pub, key) => sameKey(key, pub)),
   )
-  const crossSigned = await readOptional(caPath(dir, crossSignedName))
+  const crossSigned = await readOrEmpty(caPath(dir, crossSignedName))
   return {
     certificates,
     crossSigned,

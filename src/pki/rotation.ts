@@ -14,7 +14,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { splitPemBlocks } from '../base/pem.js'
-import { fallBackTo } from '../base/trace.js'
+import { readOrEmpty } from '../base/read-or-empty.js'
 import { parseRecord } from '../config/record.js'
 import { type CaName, caNames, caPath, commonNames, crossSignedName } from './cas.js'
 import { crossSign, generateCa, generateSigningKey, type KeyPair } from './issue.js'
@@ -39,7 +39,6 @@ const rotationRecord: z.ZodType<Rotation> = z.partialRecord(
 )
 
 const recordPath = (dir: string): string => join(dir, 'rotation.json')
-const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
 const certificatePath = (dir: string, name: RotationName): string =>
   caPath(dir, name === 'sa' ? 'sa.pub' : `${name}.crt`)
@@ -59,7 +58,7 @@ const generateSuccessor = async (
 
 /** Returns the rotation that was begun and not ended. */
 export const readUnfinishedRotation = async (dir: string): Promise<Rotation | undefined> => {
-  const text = await readOptional(recordPath(dir))
+  const text = await readOrEmpty(recordPath(dir))
   return text === '' ? undefined : parseRecord(rotationRecord, text, recordPath(dir))
 }
 
@@ -229,7 +228,7 @@ const writeCrossSigned = async (dir: string, next: string, signingCert: string):
   const path = caPath(dir, crossSignedName)
   const keys = splitPemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
   const key = keys.find((candidate) => sameKey(candidate, signingCert)) ?? ''
-  const earlierCerts = splitPemBlocks(await readOptional(path)).filter(
+  const earlierCerts = splitPemBlocks(await readOrEmpty(path)).filter(
     (block) => !sameKey(block, next),
   )
   await replaceFile(

@@ -1,6 +1,7 @@
 // Collects the input of the preflight rules: each new host's facts, and the results of connection
 // tests between the hosts.
 
+import { groupBy } from '../base/group-by.js'
 import { fallBackTo } from '../base/trace.js'
 import { getIpv6Address } from '../features/dual-stack/model.js'
 import { hasVxlanDevice } from '../features/pod-network/render.js'
@@ -130,12 +131,6 @@ const listen = (
     .catch(fallBackTo(undefined))
 
   return { ready: Promise.race([listening, exited]), exited }
-}
-
-const groupBy = <T>(items: readonly T[], key: (item: T) => string): Map<string, T[]> => {
-  const groups = new Map<string, T[]>()
-  for (const item of items) groups.set(key(item), [...(groups.get(key(item)) ?? []), item])
-  return groups
 }
 
 /**

@@ -1,6 +1,6 @@
 // The outbound HTTP proxy (spec.proxy) for containerd and, optionally, the API server.
 
-import { isInRange, parseAddress, parseCidr } from '../base/ipv4.js'
+import { isInSubnet, parseCidr } from '../base/ipv4.js'
 import { readSecret } from '../config/secret.js'
 import { listNoProxyHosts } from '../machine/login-environment.js'
 import { type Cluster, endpointNames, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
@@ -14,12 +14,6 @@ export const proxyEnvironmentPath = `${proxyDir}/environment`
 /** RFC 1918 and RFC 6598. */
 const privateBlocks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10']
 
-const contains = (subnet: string, host: string): boolean => {
-  const range = parseCidr(subnet)
-  const address = parseAddress(host)
-  return range !== undefined && address !== undefined && isInRange(address, range)
-}
-
 const listAllMachineSubnets = (cluster: Cluster): string[] =>
   [cluster, ...(cluster.hosted ? [cluster.hosted.host] : [])].flatMap(machineSubnets)
 
@@ -27,7 +21,7 @@ const listAllMachineSubnets = (cluster: Cluster): string[] =>
  * Whether lab machines can reach a URL. They have no route or name server outside their network.
  */
 export const isOnLabNetwork = (cluster: Cluster, { hostname }: URL): boolean =>
-  listAllMachineSubnets(cluster).some((subnet) => contains(subnet, hostname)) ||
+  listAllMachineSubnets(cluster).some((subnet) => isInSubnet(hostname, subnet)) ||
   cluster.machines.some(({ name }) => name === hostname)
 
 /**
@@ -38,13 +32,14 @@ export const isOnLabNetwork = (cluster: Cluster, { hostname }: URL): boolean =>
 export const noProxy = (cluster: Cluster): string[] => {
   const { machines, registries = {}, loadBalancer, proxy } = cluster
   const subnets = listAllMachineSubnets(cluster)
-  const isCovered = (host: string): boolean => subnets.some((subnet) => contains(subnet, host))
+  const isCovered = (host: string): boolean => subnets.some((subnet) => isInSubnet(host, subnet))
 
   const otherSubnets = machines
     .filter(({ address }) => !isCovered(address))
     .map(
       ({ address }) =>
-        privateBlocks.find((block) => contains(block, address)) ?? address.replace(/\d+$/, '0/24'),
+        privateBlocks.find((block) => isInSubnet(address, block)) ??
+        address.replace(/\d+$/, '0/24'),
     )
 
   const registryHosts = Object.entries(registries).flatMap(([host, { mirrors = [] }]) => [

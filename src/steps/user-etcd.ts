@@ -18,7 +18,7 @@ export const minimumEtcdVersion = '3.5.24'
 const queryTimeoutMs = 4000
 
 /** Compares versions such as "3.5.24" numerically. The result is negative if `a` is older. */
-export const compareVersions = (a: string, b: string): number => {
+export const compareEtcdVersions = (a: string, b: string): number => {
   const [left, right] = [a, b].map((text) => text.replace(/^v/, '').split(/[.-]/).map(Number))
   for (const i of [0, 1, 2]) {
     const difference = (left?.[i] || 0) - (right?.[i] || 0)
@@ -70,7 +70,7 @@ const blockIfUnusable = (
   { version, alarms, leaderId }: EndpointStatus,
   memberCount: number,
 ): StepStatus | undefined => {
-  if (compareVersions(version, minimumEtcdVersion) < 0) {
+  if (compareEtcdVersions(version, minimumEtcdVersion) < 0) {
     return block('external-etcd-too-old', { endpoint, version, minimum: minimumEtcdVersion })
   }
 

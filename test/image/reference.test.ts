@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import {
-  isLoopback,
+  isLoopbackRegistry,
   isRegistryAllowed,
   nameByDigest,
   normalizeImageName,
@@ -62,7 +62,7 @@ it('allows the listed hosts, with any port unless the list has one', () => {
 it('knows loopback only by its exact names', () => {
   expect(
     ['localhost:1', '127.0.0.2', '[::1]:1', 'localhost.example', '127.0.0.1.example'].map(
-      isLoopback,
+      isLoopbackRegistry,
     ),
   ).toEqual([true, true, true, false, false])
 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { EtcdClient, EtcdStatus } from '../../src/client/etcd.js'
 import { TransportError } from '../../src/client/transport.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { checkUserEtcd, compareVersions } from '../../src/steps/user-etcd.js'
+import { checkUserEtcd, compareEtcdVersions } from '../../src/steps/user-etcd.js'
 
 const healthy = (change: Partial<EtcdStatus> = {}): EtcdStatus => ({
   memberId: 'a',
@@ -127,8 +127,8 @@ describe('a user-managed etcd', () => {
   })
 
   it('has its versions compared as numbers, not as text', () => {
-    expect(compareVersions('3.5.9', '3.5.24')).toBeLessThan(0)
-    expect(compareVersions('3.10.0', '3.5.24')).toBeGreaterThan(0)
-    expect(compareVersions('v3.6.0-rc.1', '3.6.0')).toBe(0)
+    expect(compareEtcdVersions('3.5.9', '3.5.24')).toBeLessThan(0)
+    expect(compareEtcdVersions('3.10.0', '3.5.24')).toBeGreaterThan(0)
+    expect(compareEtcdVersions('v3.6.0-rc.1', '3.6.0')).toBe(0)
   })
 })

@@ -32,7 +32,7 @@ export const includesItem =
   (value) =>
     splitList(value).includes(item)
 
-export const isLoopback: Rule = (value = '') =>
+export const bindsToLoopback: Rule = (value = '') =>
   /^(127\.[\d.]+|localhost|\[?::1\]?)(:\d+)?$/.test(value)
 
 export const keepsFeatureGate =

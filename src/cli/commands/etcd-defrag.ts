@@ -1,9 +1,8 @@
+import { formatMebibytes } from '../../base/quantity.js'
 import { dryRunFlag } from '../apply-result.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
-
-const formatMebibytes = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MiB`
 
 export const etcdDefrag = defineCommand({
   path: 'etcd defrag',

@@ -1,11 +1,12 @@
+import { formatMebibytes } from '../../base/quantity.js'
 import { problemError } from '../../model/problem.js'
 import type { MemberRow } from '../../operate/commands/etcd.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const formatMebibytes = (bytes: number | undefined): string | undefined =>
-  bytes === undefined ? undefined : `${Math.round(bytes / 1024 ** 2)} MiB`
+const formatKnownSize = (bytes: number | undefined): string | undefined =>
+  bytes === undefined ? undefined : formatMebibytes(bytes)
 
 /**
  * Throws if etcd has no quorum. Called after printing the table, which shows the members to start.
@@ -50,9 +51,9 @@ export const etcdStatus = defineCommand({
         row.member,
         row.role,
         row.version,
-        formatMebibytes(row.sizeBytes),
-        formatMebibytes(row.inUseBytes),
-        formatMebibytes(row.quotaBytes),
+        formatKnownSize(row.sizeBytes),
+        formatKnownSize(row.inUseBytes),
+        formatKnownSize(row.quotaBytes),
         row.revision === undefined ? undefined : String(row.revision),
         row.alarms.join(','),
       ])

@@ -2,8 +2,7 @@
 // values and positional arguments.
 
 import { type CommandCompletion, listFlagNames, listGroups } from './candidates.js'
-
-const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
+import { quote } from './quote.js'
 
 const renderFlagValueCases = (command: CommandCompletion): string[] =>
   command.flags

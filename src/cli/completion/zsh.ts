@@ -4,8 +4,8 @@ import {
   listFlagNames,
   listGroups,
 } from './candidates.js'
+import { quote } from './quote.js'
 
-const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 /** In _arguments and _describe, a colon separates fields, and brackets contain the text. */
 const escapeDescription = (text: string): string =>
   text.replace(/[[\]]/g, '').replaceAll(':', '\\:')

@@ -8,7 +8,7 @@ import { findCaller } from './find-caller.js'
 const firstReminderMs = 10_000
 const maxNameLength = 500
 
-const tracingModules = /^base\/(trace|until):/
+const tracingModules = /^base\/(read-or-empty|trace|until):/
 /** Every operation passes through these, so they do not explain why it runs. */
 const transportModules = /^(base\/|cli\/debug\/|client\/|machine\/(ssh|process|slots|trace-child):)/
 

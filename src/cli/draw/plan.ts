@@ -2,6 +2,7 @@
 // stages), and a stage is a titled group of steps. A batch is a set of machines that change
 // together.
 
+import { groupBy } from '../../base/group-by.js'
 import { plural } from '../../drill/report/format.js'
 import {
   type Batch,
@@ -124,11 +125,9 @@ export const renderConsequences = (plan: Plan, style: Style): string[] => {
 
 /** Groups the steps that would look the same but for their machine. */
 const groupSteps = (steps: readonly PlannedStep[]): PlannedStep[][] => {
-  const groups = new Map<string, PlannedStep[]>()
-  for (const step of steps) {
-    const key = [step.title, step.state, step.reason ?? '', describeRisk(step)].join('\n')
-    groups.set(key, [...(groups.get(key) ?? []), step])
-  }
+  const groups = groupBy(steps, (step) =>
+    [step.title, step.state, step.reason ?? '', describeRisk(step)].join('\n'),
+  )
 
   return [...groups.values()]
 }

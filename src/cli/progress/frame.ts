@@ -1,6 +1,7 @@
 // Lays out one frame of the live progress view: a header, the steps that run locally, and one row
 // ("lane") per machine. live.ts writes the frames to the terminal.
 
+import { groupBy } from '../../base/group-by.js'
 import { formatElapsed } from '../duration.js'
 import type { Glyphs } from '../glyphs.js'
 import { displayWidth, type Palette, padTo, truncateTo } from '../style.js'
@@ -189,10 +190,8 @@ export const drawFrame = (
   style: ProgressStyle,
 ): string[] => {
   const columns = Math.max(20, size.columns - 1)
-  const stepsByMachine = new Map<string, RunningStep[]>()
-  for (const step of [...state.running.values()].sort((a, b) => a.startedMs - b.startedMs)) {
-    stepsByMachine.set(step.machine, [...(stepsByMachine.get(step.machine) ?? []), step])
-  }
+  const stepsByStart = [...state.running.values()].sort((a, b) => a.startedMs - b.startedMs)
+  const stepsByMachine = groupBy(stepsByStart, ({ machine }) => machine)
 
   // Work on this computer (building the bundle) has no machine. Each of its steps has its own line,
   // because each has its own progress.

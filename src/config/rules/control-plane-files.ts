@@ -8,7 +8,7 @@ import { discardError } from '../../base/trace.js'
 import { type Cluster, controlPlanes, hasEtcdPod } from '../../model/cluster.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
 import { encryptionFlag, listControlPlaneUserFiles, type UserFile } from '../flag-files.js'
-import { readOrEmpty } from '../local-files.js'
+import { readOrEmptySync } from '../local-files.js'
 import { parsePatchName } from '../patch-name.js'
 import { createLocator } from '../positions.js'
 import { explainUnreadableFile } from './files.js'
@@ -118,7 +118,7 @@ const findFirstError = (
   schema: z.ZodType,
 ): { line: number; column: number; reason: string } | undefined => {
   const lines = new LineCounter()
-  const documents = parseAllDocuments(readOrEmpty(path), {
+  const documents = parseAllDocuments(readOrEmptySync(path), {
     lineCounter: lines,
     prettyErrors: false,
   })

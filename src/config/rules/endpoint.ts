@@ -2,7 +2,7 @@
 // (spec.endpoint.also). With the `node-local` balancer there is no virtual IP: each node runs its
 // own API proxy.
 
-import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
+import { isInSubnet, parseAddress, parseCidr } from '../../base/ipv4.js'
 import {
   type Cluster,
   controlPlanes,
@@ -43,12 +43,6 @@ const listEndpointAddresses = ({ endpoint }: Cluster): { address: string; path: 
   { address: endpoint.address, path: addressPath },
   ...(endpoint.also ?? []).map(({ address }, i) => ({ address, path: [...alsoPath, i] })),
 ]
-
-const isInside = (address: string, subnet: string): boolean => {
-  const ip = parseAddress(address)
-  const block = parseCidr(subnet)
-  return ip !== undefined && block !== undefined && isInRange(ip, block)
-}
 
 export const endpointAddress: Rule = ({ cluster, wire }) =>
   listEndpointAddresses(cluster).flatMap(({ address, path }): Finding[] => {
@@ -100,13 +94,13 @@ export const virtualIpInSubnet: Rule = (subject) => {
 
   return listEndpointAddresses(cluster).flatMap(({ address, path }) => {
     const ip = parseAddress(address)
-    if (ip === undefined || explainUnusableAddress(ip, subnet) || isInside(address, subnet)) {
+    if (ip === undefined || explainUnusableAddress(ip, subnet) || isInSubnet(address, subnet)) {
       return []
     }
     // If the address is in the pod or Service subnet, another rule reports that.
     if (
-      isInside(address, cluster.network.podSubnet) ||
-      isInside(address, cluster.network.serviceSubnet)
+      isInSubnet(address, cluster.network.podSubnet) ||
+      isInSubnet(address, cluster.network.serviceSubnet)
     ) {
       return []
     }
@@ -157,9 +151,9 @@ export const uniqueEndpoints: Rule = ({ cluster }) => {
 export const endpointOutsidePods: Rule = ({ cluster: { network }, cluster }) =>
   listEndpointAddresses(cluster).flatMap(({ address, path }) => {
     const field = (['podSubnet', 'serviceSubnet'] as const).find((candidate) =>
-      isInside(address, network[candidate]),
+      isInSubnet(address, network[candidate]),
     )
-    if (!field || isInside(address, network.machineSubnet)) return []
+    if (!field || isInSubnet(address, network.machineSubnet)) return []
 
     return [
       errorAt('endpoint-inside-cluster-subnet', path, {
@@ -183,7 +177,7 @@ export const nodeLocalEndpoint: Rule = ({ cluster, wire }): Finding[] => {
   if (!owner) {
     // The load balancer of a cloud has its address in the subnet of a zone, so allow that.
     const hasNoListener =
-      !cluster.network.zoneSubnets && isInside(address, cluster.network.machineSubnet)
+      !cluster.network.zoneSubnets && isInSubnet(address, cluster.network.machineSubnet)
     return hasNoListener
       ? [errorAt('virtual-ip-without-balancer', addressPath, { address, example })]
       : []
@@ -237,7 +231,7 @@ export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
   }
 
   return (['machineSubnet', 'podSubnet', 'serviceSubnet'] as const)
-    .filter((field) => isInside(nodeLocalAddress, cluster.network[field]))
+    .filter((field) => isInSubnet(nodeLocalAddress, cluster.network[field]))
     .slice(0, 1)
     .map((field) => reportConflict(['spec', 'network', field], cluster.network[field]))
 }

@@ -1,5 +1,6 @@
 // Finds commands and their values in any text: scripts, tasks, manuals and chart values.
 
+import { stripBrackets } from '../../base/host.js'
 import type { Site } from '../analyzer.js'
 import { getSourceLines, type Setting } from '../formats/setting.js'
 import { expandShellVariables } from './shell-variables.js'
@@ -61,7 +62,7 @@ export const readAddress = (site: Site, { value, file }: Setting): Address => {
 
   const [, host = text, port] = /^(\[.*\]|(?:<[^<>]*>|[^:<])*):([^:]*)$/.exec(text) ?? []
   return {
-    host: /[<_]/.test(host) ? host : host.replace(/^\[|\]$/g, '').toLowerCase(),
+    host: /[<_]/.test(host) ? host : stripBrackets(host).toLowerCase(),
     port: Number(port) || undefined,
   }
 }

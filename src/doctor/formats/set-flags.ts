@@ -1,13 +1,12 @@
 // Builds corrections (the fixes shown with doctor's findings) that set or remove flags, in the
 // syntax of the file: systemd unit, environment file, pod manifest or YAML.
 
-import { createEdits } from '../correction.js'
+import { createEdits, toLocated } from '../correction.js'
 import { formatSetting, type Invocation } from './command-line.js'
 import { getSourceLines, type Setting } from './setting.js'
 
 type SourceLine = Pick<Setting, 'file' | 'line'>
 
-const toLocated = ({ file, line }: SourceLine) => ({ at: { file: file.path, line } })
 const getLineText = ({ file, line }: SourceLine): string =>
   getSourceLines(file)[line - 1]?.trim() ?? ''
 

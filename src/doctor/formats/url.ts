@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { stripBrackets } from '../../base/host.js'
 
 export interface Url {
   text: string
@@ -20,7 +21,7 @@ export const parseLenientUrl = (text: string): Url | undefined => {
   return {
     text,
     scheme: scheme.toLowerCase(),
-    host: host.replace(/^\[|\]$/g, '').toLowerCase(),
+    host: stripBrackets(host).toLowerCase(),
     port,
     path,
   }

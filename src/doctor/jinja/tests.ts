@@ -26,7 +26,7 @@ export const compareValues = (a: Value, b: Value): number => {
   return Number(left > right) - Number(left < right)
 }
 
-const compareVersions = (a: Value, b: Value): number =>
+const compareLooseVersions = (a: Value, b: Value): number =>
   toKnownText(a).localeCompare(toKnownText(b), 'en', { numeric: true })
 
 const isDefined = (value: Value): boolean => {
@@ -71,7 +71,7 @@ const testsByNames: Readonly<Record<string, Test>> = {
   match: (value, pattern) => toRegExp(pattern, 'y').test(toKnownText(value)),
   'search regex': (value, pattern) => toRegExp(pattern).test(toKnownText(value)),
   'version version_compare': (a, b, operator = 'eq') =>
-    applyTest(toKnownText(operator), compareVersions(a, b), [0]),
+    applyTest(toKnownText(operator), compareLooseVersions(a, b), [0]),
 }
 
 const tests = new Map(

@@ -1,9 +1,7 @@
-import { createEdits, type Located } from '../correction.js'
+import { createEdits, type Located, toLocated } from '../correction.js'
 import { getSourceLines } from '../formats/setting.js'
 import { type Block, findLastBlock } from './blocks.js'
 import { type Line, withoutComment } from './lines.js'
-
-const toLocated = ({ file, line }: Line): Located => ({ at: { file: file.path, line } })
 
 const getCode = ({ file, line }: Line, offset = 0): string =>
   withoutComment(getSourceLines(file)[line - 1 + offset] ?? '')

@@ -1,7 +1,7 @@
 // Doctor rules for keepalived settings that make the virtual IP unusable: an instance that does not
 // start, dropped packets, or the wrong interface.
 
-import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
+import { isInSubnet, parseAddress, parseCidr } from '../../base/ipv4.js'
 import type { Rule } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 import { findDroppingLines } from './accept-mode.js'
@@ -227,11 +227,6 @@ const dropsTraffic: Rule = {
   },
 }
 
-const contains = (subnet: string, address: string): boolean => {
-  const range = parseCidr(subnet)
-  return range !== undefined && isInRange(parseAddress(address) ?? -1, range)
-}
-
 const wrongInterface: Rule = {
   id: 'keepalived/wrong-interface',
   title: 'The virtual IP is on an interface of another network',
@@ -250,7 +245,7 @@ const wrongInterface: Rule = {
         const matchingInterfaces = Object.entries(live?.addresses ?? {})
           .filter(([, subnets]) =>
             subnets.some(
-              (subnet) => !subnet.startsWith(`${address}/`) && contains(subnet, address),
+              (subnet) => !subnet.startsWith(`${address}/`) && isInSubnet(address, subnet),
             ),
           )
           .map(([name]) => name)
@@ -286,7 +281,7 @@ const wrongInterface: Rule = {
           subnet.length < 31 &&
           interfaceName === instance.interface &&
           parseAddress(source) &&
-          !contains(line.words[0] ?? '', source)
+          !isInSubnet(source, line.words[0] ?? '')
         ) {
           yield {
             ...locateBlock(line),

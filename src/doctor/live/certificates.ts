@@ -4,6 +4,7 @@
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { groupBy } from '../../base/group-by.js'
+import { looksLikeLoopback } from '../../base/host.js'
 import { findKubeconfigServer } from '../../client/kubeconfig.js'
 import {
   type DiscoveredCertificate,
@@ -13,7 +14,7 @@ import {
   findHostFileText,
 } from '../../model/discovery.js'
 import type { Rule } from '../analyzer.js'
-import { findApiServerOnHost, findSoleApiServer, hasLiveHosts, isLoopback } from './topology.js'
+import { findApiServerOnHost, findSoleApiServer, hasLiveHosts } from './topology.js'
 
 const dayMs = 86_400_000
 const adminKubeconfig = '/etc/kubernetes/admin.conf'
@@ -127,7 +128,7 @@ const listSharedNames = (discovery: Discovery): string[] => {
       text?.includes('tls-server-name') || findApiServerOnHost(host)
         ? undefined
         : findKubeconfigServer(text)
-    return server && isLoopback(server.host) ? [server.host] : []
+    return server && looksLikeLoopback(server.host) ? [server.host] : []
   })
 
   // The only Service read from the default namespace is `kubernetes`.

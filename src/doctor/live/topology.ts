@@ -3,6 +3,7 @@
 
 import { isIP } from 'node:net'
 import { parse } from 'yaml'
+import { looksLikeLoopback } from '../../base/host.js'
 import { discardError } from '../../base/trace.js'
 import { parseHostAndPort } from '../../client/kubeconfig.js'
 import {
@@ -45,8 +46,6 @@ export const isControlPlaneNode = ({ metadata: { labels = {} } }: DiscoveredObje
 /** Whether a host was read, not only the API. */
 export const hasLiveHosts = ({ hosts }: Pick<Discovery, 'hosts'>): boolean =>
   hosts.some(({ live }) => live)
-
-export const isLoopback = (host: string): boolean => /^(127\.|localhost$|::1$)/.test(host)
 
 export const getNodeInternalIp = (node: DiscoveredObject): string | undefined =>
   node.status?.addresses?.find(
@@ -92,7 +91,9 @@ export const findApiServerOnHost = (host: DiscoveredHost): ApiServerLocation | u
 
   const bindAddress = flags['bind-address'] ?? ''
   const address =
-    hasAddress(host, bindAddress) && !isLoopback(bindAddress) ? bindAddress : host.live.address
+    hasAddress(host, bindAddress) && !looksLikeLoopback(bindAddress)
+      ? bindAddress
+      : host.live.address
   return { name: host.name, address, port: Number(flags['secure-port'] ?? 6443) }
 }
 

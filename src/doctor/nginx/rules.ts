@@ -9,6 +9,7 @@ import { isLoopback } from '../formats/url.js'
 import { insecurePort } from '../proxy/insecure-port.js'
 import { selectInsecurePortBackends } from '../proxy/recognise-api.js'
 import { confirmCertificateNames, defineRuleForEach, toConfigErrorMistake } from '../proxy/rule.js'
+import { hasSeveralServers } from '../proxy/summary.js'
 import { formatProxyTimeout, idleRules, longConnectMs } from '../proxy/timeouts.js'
 import {
   collectRouteClues,
@@ -68,9 +69,6 @@ const suggestTimeout = (
   const mayOverride = route.mayInherit && !findRouteSetting(route, name)
   return mayOverride ? [confirmNotInherited(`nginx -T | grep ${name}`), ...edits] : edits
 }
-
-const hasSeveralServers = ({ summary }: StreamRoute): boolean =>
-  summary.servers.length > 1 || !summary.listsAllServers
 
 /** Also true for a single remote server, because another rule tells the user to add more. */
 const needsFailover = (route: StreamRoute): boolean =>

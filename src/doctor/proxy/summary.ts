@@ -73,6 +73,9 @@ export interface ApiProxy {
   monitor?: { address: string; port: number; path: string } | undefined
 }
 
+export const hasSeveralServers = ({ summary }: { summary: ApiProxy }): boolean =>
+  summary.servers.length > 1 || !summary.listsAllServers
+
 /** Builds the `options` field of a listener or server. */
 export const toOptionsField = (args: readonly string[]): { options?: string } =>
   args.length > 0 ? { options: ` ${args.join(' ')}` } : {}

@@ -83,5 +83,6 @@ export class Findings {
   }
 }
 
-export const plural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
+/** Unlike `plural` of the reports, this writes 48210 without a thousands separator. */
+export const plainPlural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
   `${count} ${count === 1 ? singular : pluralForm}`

@@ -1,7 +1,7 @@
 // Cluster file validation for the node port range, and for a hosted control plane: one that runs as
 // pods in another cluster (`host`).
 
-import { isInRange, parseAddress, parseCidr, parsePool, rangesOverlap } from '../../base/ipv4.js'
+import { isInPool, subnetsOverlapIfValid } from '../../base/ipv4.js'
 import { defaults } from '../../config/defaults.js'
 import { errorAt, type FieldPath, type Finding, warningAt } from '../../config/finding.js'
 import { validateTogether } from '../../config/neighbours.js'
@@ -87,13 +87,8 @@ export const hostedMembers: Rule = ({ cluster, wire }): Finding[] => {
   return [...balancerFindings, ...endpointFindings, ...roleFindings]
 }
 
-const isInAddressPool = (host: Cluster, address: string): boolean => {
-  const parsedAddress = parseAddress(address)
-  return (host.loadBalancer?.addressPool ?? []).some((text) => {
-    const range = parsePool(text)
-    return parsedAddress !== undefined && range !== undefined && isInRange(parsedAddress, range)
-  })
-}
+const isInAddressPool = (host: Cluster, address: string): boolean =>
+  (host.loadBalancer?.addressPool ?? []).some((pool) => isInPool(address, pool))
 
 const explainAddressOutsidePool = (host: Cluster, address: string): string => {
   if (address === '') return 'the file does not set an address'
@@ -179,12 +174,6 @@ export const endpointIsFree: Rule = ({ cluster: { hosted, machines, endpoint, ne
       ]
 }
 
-const subnetsOverlap = (a: string, b: string): boolean => {
-  const first = parseCidr(a)
-  const second = parseCidr(b)
-  return first !== undefined && second !== undefined && rangesOverlap(first, second)
-}
-
 const runsInLab = (cluster: Cluster): boolean =>
   cluster.machines.every((machine) => machine.ssh === undefined)
 
@@ -224,7 +213,10 @@ export const hostedNetwork: Rule = ({ cluster }): Finding[] => {
       : [],
   )
 
-  const subnetFindings = subnetsOverlap(cluster.network.serviceSubnet, host.network.serviceSubnet)
+  const subnetFindings = subnetsOverlapIfValid(
+    cluster.network.serviceSubnet,
+    host.network.serviceSubnet,
+  )
     ? [
         errorAt('service-subnet-overlaps-host-cluster', ['spec', 'network', 'serviceSubnet'], {
           subnet: cluster.network.serviceSubnet,

@@ -1,4 +1,5 @@
 import { describeError } from '../../base/describe-error.js'
+import { sum } from '../../base/sum.js'
 import { type MeasureDuringOptions, measureDuring } from '../../drill/probes/measure-during.js'
 import { findWeaknesses } from '../../drill/report/application-causes.js'
 import type { ApplicationFacts } from '../../drill/report/application-report.js'
@@ -92,8 +93,6 @@ export const runMeasuredIfServing = async <T>(
     return { result: await work(), clients: [] }
   }
 }
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
 /** Adds up the figures of several changes, into one row for each kind of client. */
 export const sumClientFigures = (stats: readonly ClientStats[]): ClientStats[] => {

@@ -1,5 +1,6 @@
 // Preflight rules that compare the hosts with each other: clocks, identity, MTU and connectivity.
 
+import { groupBy } from '../../base/group-by.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import type { HostFacts } from '../facts.js'
@@ -119,10 +120,7 @@ export const hasOwnFirewall = (cluster: Cluster, host: HostFacts | undefined): b
  * (guest/services/firewall.sh), or reports it separately (firewalld).
  */
 export const reachability: CrossHostRule = ({ cluster, facts, failures, largestPacket }) => {
-  const targets = new Map<string, FailedConnection[]>()
-  for (const failure of failures) {
-    targets.set(failure.to, [...(targets.get(failure.to) ?? []), failure])
-  }
+  const targets = groupBy(failures, ({ to }) => to)
 
   const problems: Problem[] = []
   for (const [machine, hostFailures] of targets) {

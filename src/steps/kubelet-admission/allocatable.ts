@@ -1,5 +1,6 @@
 // Predicts what a kubelet offers to pods once it runs with the settings of the cluster file.
 
+import { countCpus } from '../../base/cpu-list.js'
 import { isMapping, type Mapping, mergeDeeply } from '../../base/merge.js'
 import { parseMilliValue } from '../../base/quantity.js'
 import type { Node } from '../../client/kubernetes-node.js'
@@ -37,16 +38,9 @@ const parseQuantities = (flag: string | undefined, field: unknown): Quantities |
   return isMapping(field) ? (field as Quantities) : undefined
 }
 
-/** Counts the CPUs of a list such as `0-2,7`. */
-const countCpus = (list: string): number =>
-  list.split(',').reduce((count, range) => {
-    const [first = 0, last = first] = range.split('-').map(Number)
-    return count + last - first + 1
-  }, 0)
-
 const getReserved = ({ config, flags }: KubeletSettings, resource: string): number => {
   const reservedCpus = flags['reserved-cpus'] ?? config.reservedSystemCPUs
-  if (resource === 'cpu' && reservedCpus) return countCpus(String(reservedCpus)) * 1000
+  if (resource === 'cpu' && reservedCpus) return countCpus(String(reservedCpus), Number.NaN) * 1000
 
   const forSystem = parseQuantities(flags['system-reserved'], config.systemReserved)
   const forKubernetes = parseQuantities(flags['kube-reserved'], config.kubeReserved)

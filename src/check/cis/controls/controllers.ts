@@ -1,9 +1,9 @@
 import type { Control } from '../control.js'
 import {
   atLeast,
+  bindsToLoopback,
   createFlagTester,
   isFalse,
-  isLoopback,
   isSet,
   isTrue,
   keepsFeatureGate,
@@ -49,7 +49,7 @@ export const controllerControls: readonly Control[] = [
   {
     id: '1.3.7',
     title: 'The controller manager listens only on loopback',
-    test: testManagerFlags(isLoopback, 'bind-address'),
+    test: testManagerFlags(bindsToLoopback, 'bind-address'),
   },
   {
     id: '1.4.1',
@@ -60,6 +60,6 @@ export const controllerControls: readonly Control[] = [
   {
     id: '1.4.2',
     title: 'The scheduler listens only on loopback',
-    test: testSchedulerFlags(isLoopback, 'bind-address'),
+    test: testSchedulerFlags(bindsToLoopback, 'bind-address'),
   },
 ]

@@ -3,10 +3,10 @@ import { type Control, type ControlTest, evaluateSources } from '../control.js'
 import { modeControl, ownerControl, selectFiles } from '../files.js'
 import {
   atLeast,
+  bindsToLoopback,
   createFlagTester,
   hasOnlyStrongCiphers,
   isFalse,
-  isLoopback,
   isSet,
   isTrue,
   isUnset,
@@ -51,7 +51,7 @@ const proxyMetricsTest = testComponent('kube-proxy', 'metricsBindAddress', (kube
   const file = parseFlagFile<{ metricsBindAddress?: string }>(kubeProxy, 'config')
   const address = file ? file.metricsBindAddress : kubeProxy.flags['metrics-bind-address']
   return [
-    !address || isLoopback(address),
+    !address || bindsToLoopback(address),
     `metricsBindAddress: ${address || 'not set, so 127.0.0.1:10249'}`,
   ]
 })

@@ -9,6 +9,7 @@ import {
 import type { OutageSpan } from '../../../model/outage-span.js'
 import { confirmNotInherited, createEdits } from '../../correction.js'
 import { formatOutageSpan, seriousOutageMs } from '../../finding.js'
+import { hasSeveralServers } from '../../proxy/summary.js'
 import { clientPing, formatProxyTimeout, longConnectMs } from '../../proxy/timeouts.js'
 import type { ApiBackend } from '../api-backends.js'
 import { findOwnLines, findSetting } from '../config.js'
@@ -28,9 +29,6 @@ const findSlowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
     .filter((check) => check !== undefined)
     .filter((check) => Number.isFinite(getDetectionSpan(check).highMs))
     .sort((a, b) => getDetectionSpan(b).highMs - getDetectionSpan(a).highMs)[0]
-
-const hasSeveralServers = ({ summary }: ApiBackend): boolean =>
-  summary.servers.length > 1 || !summary.listsAllServers
 
 const slowDetection = defineBackendRule(
   {

@@ -2,7 +2,7 @@
 // states: the data read back from each API server and etcd member after the fault.
 
 import { operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { FinalState, History, Operation, PropertyVerdict } from '../types.js'
 import {
   canFollow,
@@ -113,7 +113,7 @@ export const checkAcknowledgedWritesPresent = (
     }
   }
 
-  const summary = `${plural(acknowledgedCount, 'acknowledged write')} looked for at ${plural(history.finals.length, 'source')}`
+  const summary = `${plainPlural(acknowledgedCount, 'acknowledged write')} looked for at ${plainPlural(history.finals.length, 'source')}`
   if (history.finals.length === 0) return findings.close(summary, 'no final state was recorded')
 
   return findings.close(summary, acknowledgedCount === 0 ? 'no write was acknowledged' : undefined)

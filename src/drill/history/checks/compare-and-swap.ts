@@ -3,7 +3,7 @@
 
 import { type CommittedHistory, findFirstIndexAbove, type Version } from '../committed.js'
 import { operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { Operation, PropertyVerdict } from '../types.js'
 import type { WriteIndex } from '../write-index.js'
 
@@ -110,7 +110,7 @@ export const checkChain = (
     else checkUpdate(findings, op, revision, versions)
   }
 
-  const summary = `${plural(findings.checked, 'create or compare-and-swap', 'creates and compare-and-swaps')} placed in the chain of their key`
+  const summary = `${plainPlural(findings.checked, 'create or compare-and-swap', 'creates and compare-and-swaps')} placed in the chain of their key`
   return findings.close(
     summary,
     findings.checked === 0 ? 'no create or compare-and-swap names a revision' : undefined,

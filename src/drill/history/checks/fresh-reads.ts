@@ -3,7 +3,7 @@
 
 import { type CommittedHistory, isChangeEvent, isWrite } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { History, Operation, PropertyVerdict, WatchEvent } from '../types.js'
 import { canFollow, mayTakeEffect, type WriteIndex } from '../write-index.js'
 
@@ -222,6 +222,6 @@ export const checkReadsFresh = (
     }
   }
 
-  const summary = `${plural(readCount, 'read')} against what had been acknowledged before`
+  const summary = `${plainPlural(readCount, 'read')} against what had been acknowledged before`
   return findings.close(summary, readCount === 0 ? 'no read was recorded' : undefined)
 }

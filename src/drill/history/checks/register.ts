@@ -3,7 +3,7 @@
 
 import type { CommittedHistory } from '../committed.js'
 import { operationInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { Operation, PropertyVerdict } from '../types.js'
 import { type RegisterOperation, searchLinearization } from './linearize.js'
 import { shrinkCounterexample } from './shrink.js'
@@ -147,11 +147,11 @@ export const checkRegister = (
     )
   }
 
-  const summary = `${plural(operationsByKey.size, 'key')}: ${orderedKeys} ordered by revision, ${searchedKeys} by search`
+  const summary = `${plainPlural(operationsByKey.size, 'key')}: ${orderedKeys} ordered by revision, ${searchedKeys} by search`
   if (firstUnfinished) {
     return findings.close(
       summary,
-      `out of time with ${plural(unfinishedKeys, 'key')} left, first ${firstUnfinished.key} with ${firstUnfinished.count} operations`,
+      `out of time with ${plainPlural(unfinishedKeys, 'key')} left, first ${firstUnfinished.key} with ${firstUnfinished.count} operations`,
     )
   }
 

@@ -1,6 +1,7 @@
+import { groupBy } from '../../../base/group-by.js'
 import { type CommittedHistory, isWrite, type Version } from '../committed.js'
 import { operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { MemberHash, Operation, PropertyVerdict } from '../types.js'
 import type { WriteIndex } from '../write-index.js'
 import { findCommitRevision } from './compare-and-swap.js'
@@ -64,7 +65,7 @@ export const checkRevisionsMonotone = (
     )
   }
 
-  const summary = `${plural(findings.checked, 'revision')} against the highest acknowledged before`
+  const summary = `${plainPlural(findings.checked, 'revision')} against the highest acknowledged before`
   return findings.close(summary, findings.checked === 0 ? 'no reply names a revision' : undefined)
 }
 
@@ -85,7 +86,7 @@ export const checkOneContentPerRevision = (committed: CommittedHistory): Propert
     )
   }
 
-  const summary = `${plural(committed.observations, 'observation')} of ${plural(committed.all.length, 'revision')}`
+  const summary = `${plainPlural(committed.observations, 'observation')} of ${plainPlural(committed.all.length, 'revision')}`
   return findings.close(
     summary,
     committed.observations === 0 ? 'no record names a revision' : undefined,
@@ -99,10 +100,7 @@ export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
     return findings.close('the cluster has only one member')
   }
 
-  const byRevision = new Map<number, MemberHash[]>()
-  for (const hash of hashes) {
-    byRevision.set(hash.revision, [...(byRevision.get(hash.revision) ?? []), hash])
-  }
+  const byRevision = groupBy(hashes, ({ revision }) => revision)
 
   let comparedRevisions = 0
   for (const [revision, group] of byRevision) {
@@ -123,7 +121,7 @@ export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
     }
   }
 
-  const summary = `${plural(findings.checked, 'hash', 'hashes')} at ${plural(comparedRevisions, 'common revision')}`
+  const summary = `${plainPlural(findings.checked, 'hash', 'hashes')} at ${plainPlural(comparedRevisions, 'common revision')}`
   return findings.close(
     summary,
     comparedRevisions === 0 ? 'no two members were hashed at the same revision' : undefined,

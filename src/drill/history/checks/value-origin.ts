@@ -3,7 +3,7 @@
 
 import type { CommittedHistory, Version } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { History, Operation, PropertyVerdict, WatchEvent } from '../types.js'
 import { mayTakeEffect, type WriteIndex } from '../write-index.js'
 
@@ -110,7 +110,7 @@ export const checkRefusedWritesAbsent = (
     }
   }
 
-  const summary = `${plural(refusedCount, 'refused write')}; ${plural(findings.checked, 'observation')} traced to their writes`
+  const summary = `${plainPlural(refusedCount, 'refused write')}; ${plainPlural(findings.checked, 'observation')} traced to their writes`
   return findings.close(summary, findings.checked === 0 ? 'nothing was observed' : undefined)
 }
 
@@ -168,13 +168,13 @@ export const checkWritesAppliedOnce = (
     if (deletions > deletes.length && deletes.length > 0) {
       findings.violated(
         () =>
-          `${key} was deleted ${deletions} times by ${plural(deletes.length, 'request')}: ${deletes.map(operationInWords).join('; ')}.`,
+          `${key} was deleted ${deletions} times by ${plainPlural(deletes.length, 'request')}: ${deletes.map(operationInWords).join('; ')}.`,
         deletes,
         versions.filter((version) => version.value === null).map((version) => version.event),
       )
     }
   }
 
-  const summary = `${plural(findings.checked, 'value')} with their revisions`
+  const summary = `${plainPlural(findings.checked, 'value')} with their revisions`
   return findings.close(summary, findings.checked === 0 ? 'no record names a revision' : undefined)
 }

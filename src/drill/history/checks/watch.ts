@@ -3,7 +3,7 @@
 
 import { type CommittedHistory, isChangeEvent } from '../committed.js'
 import { eventInWords, operationInWords, valueInWords } from '../describe.js'
-import { Findings, plural } from '../findings.js'
+import { Findings, plainPlural } from '../findings.js'
 import type { PropertyVerdict, WatchEvent } from '../types.js'
 import type { WriteIndex } from '../write-index.js'
 
@@ -126,7 +126,7 @@ export const checkWatchOrdered = (watchers: Map<string, WatchEvent[]>): Property
     }
   }
 
-  const summary = `${plural(findings.checked, 'event')} of ${plural(watchers.size, 'watcher')}`
+  const summary = `${plainPlural(findings.checked, 'event')} of ${plainPlural(watchers.size, 'watcher')}`
   return findings.close(summary, findings.checked === 0 ? 'no event was recorded' : recordGap)
 }
 
@@ -285,7 +285,7 @@ export const checkWatchComplete = (
     if (isWholeStream) checkDeletionsDelivered(findings, stream, writesByKey)
   }
 
-  const summary = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
+  const summary = `${plainPlural(findings.checked, 'event')} due at ${plainPlural(watchers.size, 'watcher')}`
   if (findings.checked === 0) {
     return findings.close(summary, 'no watcher covers a committed revision')
   }
@@ -293,7 +293,7 @@ export const checkWatchComplete = (
   return findings.close(
     summary,
     unendedWatchers > 0
-      ? `${plural(unendedWatchers, 'watcher')} without an end: what was still due is not known`
+      ? `${plainPlural(unendedWatchers, 'watcher')} without an end: what was still due is not known`
       : undefined,
   )
 }

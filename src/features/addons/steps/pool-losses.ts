@@ -1,7 +1,7 @@
 // Finds the LoadBalancer Services that would lose their address if the MetalLB pool shrinks or
 // MetalLB is removed. Each such loss needs --accept-loss.
 
-import { isInRange, parseAddress, parsePool } from '../../../base/ipv4.js'
+import { isInPool } from '../../../base/ipv4.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
@@ -19,11 +19,7 @@ const getRanges = (pool: KubernetesObject): string[] | undefined =>
   (pool.spec as { addresses?: string[] } | undefined)?.addresses
 
 const hasAddress = (pool: KubernetesObject, address: string): boolean =>
-  (getRanges(pool) ?? []).some((text) => {
-    const range = parsePool(text)
-    const ip = parseAddress(address)
-    return range !== undefined && ip !== undefined && isInRange(ip, range)
-  })
+  (getRanges(pool) ?? []).some((text) => isInPool(address, text))
 
 type Client = Pick<KubernetesClient, 'list'>
 

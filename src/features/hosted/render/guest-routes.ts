@@ -1,7 +1,7 @@
 // Routes from the nodes of a host cluster to the pods of a "guest": a cluster whose control plane
 // runs there as pods. (The guest/ directory of on-machine scripts is unrelated.)
 
-import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
+import { isInSubnet } from '../../../base/ipv4.js'
 import { getNodePodCidr } from '../../../config/pod-cidr.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { type Cluster, type HostedControlPlane, nodes } from '../../../model/cluster.js'
@@ -19,12 +19,8 @@ const routesPath = (guest: string): string => `/etc/quorate/guest-${guest}-pod-r
  * there. Otherwise, the user's network must route them.
  */
 export const needsGuestRoutes = (cluster: Cluster, { host }: HostedControlPlane): boolean => {
-  const subnet = parseCidr(host.network.machineSubnet)
-
-  const isInHostSubnet = (address: string): boolean => {
-    const parsedAddress = parseAddress(address)
-    return parsedAddress !== undefined && subnet !== undefined && isInRange(parsedAddress, subnet)
-  }
+  const isInHostSubnet = (address: string): boolean =>
+    isInSubnet(address, host.network.machineSubnet)
 
   return (
     cluster.network.plugin.kind === 'routed' &&

@@ -1,7 +1,7 @@
 // quorate points the `kubernetes` Service at the load balancer. This decides whether that could cut
 // off an adopted cluster's pods, for example through their egress policies.
 
-import { isInRange, parseAddress, parseCidr } from '../../../base/ipv4.js'
+import { isInSubnet } from '../../../base/ipv4.js'
 import type { ApiAddress } from '../../../model/cluster.js'
 import { apiServerPort } from '../../../render/endpoint.js'
 import { type Draft, listHostsWithRole } from './draft.js'
@@ -13,10 +13,7 @@ interface EgressRule {
 }
 
 const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiAddress): boolean => {
-  const contains = (cidr: string): boolean => {
-    const block = parseCidr(cidr)
-    return block !== undefined && isInRange(parseAddress(address) ?? -1, block)
-  }
+  const contains = (cidr: string): boolean => isInSubnet(address, cidr)
 
   const allowsAddress =
     to.length === 0 ||

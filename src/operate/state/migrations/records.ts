@@ -2,7 +2,7 @@
 
 import { withEtcdServices } from '../../../config/convert.js'
 import { previousTimings } from '../../../config/deprecated-values.js'
-import { readOrEmpty } from '../../../config/local-files.js'
+import { readOrEmptySync } from '../../../config/local-files.js'
 import type { Cluster } from '../../../model/cluster.js'
 
 /** A record before validation, which follows the last migration. */
@@ -23,7 +23,8 @@ const toVersion1Cluster = (cluster: Cluster): Cluster => {
     timing: previousTimings.get(cluster.timing) ?? cluster.timing,
     network: {
       ...network,
-      plugin: plugin.kind === 'manifest' ? { ...plugin, text: readOrEmpty(plugin.path) } : plugin,
+      plugin:
+        plugin.kind === 'manifest' ? { ...plugin, text: readOrEmptySync(plugin.path) } : plugin,
     },
     machines: withEtcdServices(cluster.machines),
     ...(hosted ? { hosted: { ...hosted, host: toVersion1Cluster(hosted.host) } } : {}),
