@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
 import { withParentDeathSignal } from './parent-death-signal.js'
+import { waitForExit } from './wait-for-exit.js'
 
 const findFreePort = (): Promise<number> =>
   new Promise((resolve, reject) => {
@@ -47,13 +47,7 @@ export const createEmptySnapshot = async (
     ...flags.map(([name, value]) => `--${name}=${value}`),
   ])
   const child = spawn(command, args, { stdio: 'ignore' })
-  const exited = new Promise<void>((done) => {
-    child.once('exit', () => done())
-    child.once('error', (error: unknown) => {
-      discardError(error)
-      done()
-    })
-  })
+  const exited = waitForExit(child)
 
   try {
     let lastResult = { exit: 0, stderr: '' }

@@ -3,10 +3,10 @@ import { closeSync, existsSync, openSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { withParentDeathSignal } from './parent-death-signal.js'
+import { waitForExit } from './wait-for-exit.js'
 
 /**
  * Creates a /var/lib/containerd with a temporary containerd, which unpacks each archive that `fill`
@@ -53,13 +53,7 @@ export const withImageStore = async (
   })
   closeSync(log)
 
-  const exited = new Promise<void>((done) => {
-    child.once('exit', () => done())
-    child.once('error', (error: unknown) => {
-      discardError(error)
-      done()
-    })
-  })
+  const exited = waitForExit(child)
 
   try {
     await until(

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream'
 import { looksLikeLoopback, stripBrackets } from '../base/host.js'
 import { fallBackTo } from '../base/trace.js'
 import { findProxyInEnvironment } from '../client/proxy.js'
+import { buildProxyAuthHeader, buildTunnelOptions, requestTunnel } from '../client/tunnel.js'
 import { getAgentOptions } from './download-agents.js'
 import { trustedCAs } from './trusted-cas.js'
 
@@ -38,36 +39,23 @@ const getHttpModule = ({ protocol }: URL): typeof http | typeof https =>
 const getTlsOptions = ({ protocol }: URL): https.RequestOptions =>
   protocol === 'https:' ? { ca: trustedCAs() } : {}
 
-const buildProxyAuthHeader = ({ username, password }: URL): Record<string, string> => {
-  const text = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`
-  return username === ''
-    ? {}
-    : { 'proxy-authorization': `Basic ${Buffer.from(text).toString('base64')}` }
-}
-
 /** Opens a connection to a server through a proxy (RFC 9110, CONNECT). */
 const openTunnel = async (
   proxy: URL,
   { hostname, port }: URL,
   signal: AbortSignal,
 ): Promise<Duplex> => {
-  const path = `${hostname}:${port || 443}`
-  const headers = { host: path, ...buildProxyAuthHeader(proxy) }
-  const request = getHttpModule(proxy)
-    .request(proxy, {
-      method: 'CONNECT',
-      path,
-      headers,
-      signal,
-      ...getAgentOptions(proxy, signal),
-      ...getTlsOptions(proxy),
-    })
-    .end()
-  const [response, socket] = (await once(request, 'connect')) as [http.IncomingMessage, Duplex]
-  if (response.statusCode === 200) return socket
+  const request = getHttpModule(proxy).request(proxy, {
+    ...buildTunnelOptions(proxy, `${hostname}:${port || 443}`),
+    signal,
+    ...getAgentOptions(proxy, signal),
+    ...getTlsOptions(proxy),
+  })
 
-  socket.destroy()
-  throw new Error(`the proxy ${proxy.host} returned status ${response.statusCode}`)
+  const response = await requestTunnel(request)
+  if ('socket' in response) return response.socket
+
+  throw new Error(`the proxy ${proxy.host} returned status ${response.refusal.statusCode}`)
 }
 
 const send = async (

@@ -56,6 +56,19 @@ export const getPemField = (
   return typeof path === 'string' && path ? { path } : {}
 }
 
+/**
+ * The text of a PEM field. If it is in a file, this returns the result of `readFile`, which gets
+ * the path as the kubeconfig has it.
+ */
+export const readPemField = <Text extends string | Promise<string>>(
+  fields: KubeconfigFields,
+  name: string,
+  readFile: (path: string) => Text,
+): Text | string | undefined => {
+  const { text, path } = getPemField(fields, name)
+  return path === undefined ? text : readFile(path)
+}
+
 /** The host and port of an http:// or https:// URL, or of HOST:PORT. */
 export const parseHostAndPort = (
   server: unknown,

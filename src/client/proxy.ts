@@ -2,11 +2,11 @@
 
 import { request } from 'node:http'
 import { BlockList, isIP } from 'node:net'
-import type { Duplex } from 'node:stream'
 import { describeError } from '../base/describe-error.js'
 import { stripBrackets } from '../base/host.js'
 import { type CallState, EndpointAgent } from './connection.js'
 import type { Dial } from './transport.js'
+import { buildTunnelOptions, requestTunnel } from './tunnel.js'
 
 /**
  * Whether an entry of NO_PROXY matches a URL. An entry is `*`, a name with its subdomains, an
@@ -64,54 +64,45 @@ export const findConnectProxy = (url: URL, env: NodeJS.ProcessEnv): URL | undefi
  */
 export const dialThroughProxy =
   (proxy: URL, dial: Dial, caBundle: string): Dial =>
-  (host, port, { timeoutMs, signal = new AbortController().signal }) =>
-    new Promise<Duplex>((resolve, reject) => {
-      const isTls = proxy.protocol === 'https:'
-      const proxyAddress = {
-        host: stripBrackets(proxy.hostname),
-        port: Number(proxy.port) || (isTls ? 443 : 80),
-      }
-      const tls = isTls
-        ? {
-            tls: { ca: caBundle },
-            ...(isIP(proxyAddress.host) ? {} : { serverName: proxyAddress.host }),
-          }
-        : {}
-      const target = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
-      const credentials = decodeURIComponent(`${proxy.username}:${proxy.password}`)
-      const basicAuth = Buffer.from(credentials).toString('base64')
+  async (host, port, { timeoutMs, signal = new AbortController().signal }) => {
+    const isTls = proxy.protocol === 'https:'
+    const proxyAddress = {
+      host: stripBrackets(proxy.hostname),
+      port: Number(proxy.port) || (isTls ? 443 : 80),
+    }
+    const tls = isTls
+      ? {
+          tls: { ca: caBundle },
+          ...(isIP(proxyAddress.host) ? {} : { serverName: proxyAddress.host }),
+        }
+      : {}
 
-      const headers = {
-        host: target,
-        ...(proxy.username ? { 'proxy-authorization': `Basic ${basicAuth}` } : {}),
-      }
-      const call: CallState = { phase: 'dial', connectMs: timeoutMs, signal }
-      const agent = new EndpointAgent({ ...proxyAddress, dial, ...tls })
+    const target = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
+    const call: CallState = { phase: 'dial', connectMs: timeoutMs, signal }
+    const agent = new EndpointAgent({ ...proxyAddress, dial, ...tls })
 
-      const connectRequest = request({
-        ...proxyAddress,
-        method: 'CONNECT',
-        path: target,
-        headers,
-        agent,
-        call,
-        signal,
-      } as object)
+    const connectRequest = request({
+      ...proxyAddress,
+      ...buildTunnelOptions(proxy, target),
+      agent,
+      call,
+      signal,
+    } as object)
 
-      const timer = setTimeout(
-        () => connectRequest.destroy(new Error(`no answer within ${timeoutMs} ms`)),
-        timeoutMs,
-      )
-      const fail = (reason: string): void => reject(new Error(`the proxy ${proxy.host}: ${reason}`))
-      connectRequest
-        .on('close', () => clearTimeout(timer))
-        .on('error', (error) => fail(describeError(error)))
+    const timer = setTimeout(
+      () => connectRequest.destroy(new Error(`no answer within ${timeoutMs} ms`)),
+      timeoutMs,
+    )
+    connectRequest.on('close', () => clearTimeout(timer))
 
-      connectRequest.on('connect', ({ statusCode, statusMessage }, socket) => {
-        if (statusCode === 200) return resolve(socket)
-        socket.destroy()
-        fail(`${statusCode} ${statusMessage}`)
-      })
+    const fail = (reason: string): never => {
+      throw new Error(`the proxy ${proxy.host}: ${reason}`)
+    }
 
-      connectRequest.end()
-    })
+    const response = await requestTunnel(connectRequest).catch((error: unknown) =>
+      fail(describeError(error)),
+    )
+    if ('socket' in response) return response.socket
+
+    return fail(`${response.refusal.statusCode} ${response.refusal.statusMessage}`)
+  }

@@ -1,12 +1,7 @@
 // Reads client credentials from a host. They are never part of a discovery result.
 
 import { posix } from 'node:path'
-import {
-  findKubeconfigServer,
-  getPemField,
-  type KubeconfigFields,
-  parseKubeconfigContext,
-} from '../client/kubeconfig.js'
+import { findKubeconfigServer, parseKubeconfigContext, readPemField } from '../client/kubeconfig.js'
 import type { TlsIdentity } from '../client/transport.js'
 import type { Machine } from '../machine/machine.js'
 import { type DiscoveredHost, findConfiguredProcess, findHostFileText } from '../model/discovery.js'
@@ -42,17 +37,13 @@ export const readHostApiCredentials = async (
 ): Promise<{ tls: TlsIdentity; token?: string }> => {
   const { cluster, user } = parseKubeconfigContext(await readRequiredFile(machine, path))
 
-  const readPem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
-    const field = getPemField(fields, name)
-    return field.path === undefined
-      ? field.text
-      : readRequiredFile(machine, posix.resolve(posix.dirname(path), field.path))
-  }
+  const readPemFile = (file: string): Promise<string> =>
+    readRequiredFile(machine, posix.resolve(posix.dirname(path), file))
 
   const [ca, cert, key] = await Promise.all([
-    readPem(cluster, 'certificate-authority'),
-    readPem(user, 'client-certificate'),
-    readPem(user, 'client-key'),
+    readPemField(cluster, 'certificate-authority', readPemFile),
+    readPemField(user, 'client-certificate', readPemFile),
+    readPemField(user, 'client-key', readPemFile),
   ])
   if (!ca) throw new Error(`${path} has no certificate authority`)
 

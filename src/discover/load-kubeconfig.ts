@@ -8,10 +8,10 @@ import { describeError } from '../base/describe-error.js'
 import { looksLikeLoopback } from '../base/host.js'
 import { trustedCAs } from '../bundle/trusted-cas.js'
 import {
-  getPemField,
   type KubeconfigFields,
   parseHostAndPort,
   parseKubeconfigContext,
+  readPemField,
 } from '../client/kubeconfig.js'
 import { dialThroughProxy, findConnectProxy } from '../client/proxy.js'
 import type { ApiCredentials, Dial } from '../client/transport.js'
@@ -54,15 +54,6 @@ const chooseProxy = (cluster: KubeconfigFields, url: URL, host: string): URL | u
   return looksLikeLoopback(host) ? undefined : findConnectProxy(url, process.env)
 }
 
-const readPem = async (
-  fields: KubeconfigFields,
-  name: string,
-  directory: string,
-): Promise<string | undefined> => {
-  const field = getPemField(fields, name)
-  return field.path === undefined ? field.text : readFile(resolve(directory, field.path), 'utf8')
-}
-
 const readStoredToken = async (
   { token, tokenFile }: KubeconfigFields,
   directory: string,
@@ -97,7 +88,9 @@ export const loadKubeconfig = async (path: string, contextName?: string): Promis
     throw new Error('its proxy-url is not an http:// or https:// address')
   }
 
-  const ca = await readPem(cluster, 'certificate-authority', directory)
+  const readPemFile = (file: string): Promise<string> => readFile(resolve(directory, file), 'utf8')
+
+  const ca = await readPemField(cluster, 'certificate-authority', readPemFile)
   const systemCAs = trustedCAs().join('\n')
   const clusterInfo = {
     server: cluster.server,
@@ -109,8 +102,8 @@ export const loadKubeconfig = async (path: string, contextName?: string): Promis
       ? await runCredentialPlugin(user.exec as ExecConfig, clusterInfo, directory, signal)
       : {}
     const cert =
-      plugin.clientCertificateData ?? (await readPem(user, 'client-certificate', directory))
-    const key = plugin.clientKeyData ?? (await readPem(user, 'client-key', directory))
+      plugin.clientCertificateData ?? (await readPemField(user, 'client-certificate', readPemFile))
+    const key = plugin.clientKeyData ?? (await readPemField(user, 'client-key', readPemFile))
     const stored = await readStoredToken(user, directory)
 
     return {

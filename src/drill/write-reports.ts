@@ -1,25 +1,10 @@
 import { join } from 'node:path'
-import { replaceFile } from '../base/atomic-file.js'
-import { describeError } from '../base/describe-error.js'
-import { problemError } from '../model/problem.js'
+import { writeRecordFile } from './history/record-file.js'
 import type { DrillReport } from './report/drill-report.js'
 import { renderHtmlReport } from './report/html.js'
 import { renderJsonReport } from './report/json.js'
 import { renderJunitReport } from './report/junit.js'
 import { renderMarkdownReport } from './report/markdown.js'
-
-/** Writes a file atomically, even if the power fails. */
-const writeText = async (path: string, text: string): Promise<void> => {
-  try {
-    await replaceFile(path, text)
-  } catch (error) {
-    throw problemError(
-      'record-not-written',
-      { file: path, reason: describeError(error) },
-      { cause: error },
-    )
-  }
-}
 
 export interface ReportFiles {
   html: string
@@ -43,10 +28,10 @@ export const writeReports = async (
     json: join(directory, 'report.json'),
   }
 
-  await writeText(files.html, renderHtmlReport(report))
-  await writeText(files.markdown, renderMarkdownReport(report))
-  await writeText(files.junit, renderJunitReport(report))
-  await writeText(files.json, renderJsonReport(report))
+  await writeRecordFile(files.html, renderHtmlReport(report))
+  await writeRecordFile(files.markdown, renderMarkdownReport(report))
+  await writeRecordFile(files.junit, renderJunitReport(report))
+  await writeRecordFile(files.json, renderJsonReport(report))
 
   return files
 }

@@ -7,8 +7,8 @@ import { rootCertificates } from 'node:tls'
 import { stripBrackets } from '../base/host.js'
 import {
   type KubeconfigFields as Fields,
-  getPemField,
   parseKubeconfigContext,
+  readPemField,
 } from '../client/kubeconfig.js'
 import type { TlsIdentity } from '../client/transport.js'
 import { problemError } from '../model/problem.js'
@@ -52,12 +52,6 @@ const readContext = (
       { cause },
     )
   }
-}
-
-/** PEM text of a field: inline as base64, or from a file relative to the kubeconfig. */
-const readPemField = (fields: Fields, name: string, directory: string): string | undefined => {
-  const { text, path } = getPemField(fields, name)
-  return path === undefined ? text : readCredentialFile(resolve(directory, path))
 }
 
 /** Host and port of a URL such as https://10.0.0.10:6443. Throws lock-options-invalid. */
@@ -115,11 +109,13 @@ export const readKubeconfig = (path: string, context?: string): KubernetesAccess
   }
 
   const directory = dirname(resolve(path))
+  const readPemFile = (file: string): string => readCredentialFile(resolve(directory, file))
+
   const server = parseStoreUrl(String(cluster.server ?? ''), 443)
-  const cert = readPemField(user, 'client-certificate', directory)
-  const key = readPemField(user, 'client-key', directory)
+  const cert = readPemField(user, 'client-certificate', readPemFile)
+  const key = readPemField(user, 'client-key', readPemFile)
   const ca =
-    readPemField(cluster, 'certificate-authority', directory) ?? rootCertificates.join('\n')
+    readPemField(cluster, 'certificate-authority', readPemFile) ?? rootCertificates.join('\n')
   const bearer = createTokenReader(user, directory)
   const serverName = cluster['tls-server-name']
 

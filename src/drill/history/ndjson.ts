@@ -2,6 +2,7 @@ import { type FileHandle, open, readFile } from 'node:fs/promises'
 import { describeError } from '../../base/describe-error.js'
 import { discardError } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
+import { toRecordError } from './record-file.js'
 
 /** Number of bytes that are collected before a write. */
 const chunkBytes = 64 * 1024
@@ -33,11 +34,7 @@ export class NdjsonWriter {
       await truncateIncompleteLine(handle)
       return new NdjsonWriter(path, handle)
     } catch (error) {
-      throw problemError(
-        'record-not-written',
-        { file: path, reason: describeError(error) },
-        { cause: error },
-      )
+      throw toRecordError(path, error)
     }
   }
 
@@ -90,11 +87,7 @@ export class NdjsonWriter {
     }
 
     if (this.failure !== undefined) {
-      throw problemError(
-        'record-not-written',
-        { file: this.path, reason: describeError(this.failure) },
-        { cause: this.failure },
-      )
+      throw toRecordError(this.path, this.failure)
     }
   }
 }

@@ -4,11 +4,11 @@
 
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceFile } from '../../base/atomic-file.js'
 import { describeError } from '../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
 import { NdjsonWriter, readNdjson } from './ndjson.js'
+import { toRecordError, writeRecordFile } from './record-file.js'
 import type { FinalState, History, MemberHash, Operation, WatchEvent } from './types.js'
 
 /** The content of run.json. */
@@ -31,17 +31,8 @@ export interface RecordedFault {
 }
 
 /** Writes a JSON file atomically, even if the power fails. */
-const writeJsonFile = async (path: string, value: unknown): Promise<void> => {
-  try {
-    await replaceFile(path, `${JSON.stringify(value, null, 2)}\n`)
-  } catch (error) {
-    throw problemError(
-      'record-not-written',
-      { file: path, reason: describeError(error) },
-      { cause: error },
-    )
-  }
-}
+const writeJsonFile = (path: string, value: unknown): Promise<void> =>
+  writeRecordFile(path, `${JSON.stringify(value, null, 2)}\n`)
 
 const readJsonFile = async <T>(path: string): Promise<T | undefined> => {
   let text: string
@@ -75,11 +66,7 @@ const createDirectory = async (path: string, reportedPath = path): Promise<void>
   try {
     await mkdir(path, { recursive: true, mode: 0o700 })
   } catch (error) {
-    throw problemError(
-      'record-not-written',
-      { file: reportedPath, reason: describeError(error) },
-      { cause: error },
-    )
+    throw toRecordError(reportedPath, error)
   }
 }
 
