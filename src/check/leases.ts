@@ -1,5 +1,6 @@
 // Health checks of the leader election Leases of the controller manager and the scheduler.
 
+import { getHolderHostname } from '../client/kubernetes-lease.js'
 import type { LeaseFacts, MachineFacts, Observed } from '../model/observed.js'
 import {
   type Check,
@@ -12,20 +13,16 @@ import {
 } from './check.js'
 
 /**
- * Lease holders are named `<host name>_<uuid>` (client-go leader election in every Kubernetes
- * component).
- */
-const getHolderHostname = (lease: LeaseFacts): string => lease.holder.split('_')[0] ?? ''
-
-/**
  * A hostname can differ from the machine name, and cloned hosts can share one. Returns undefined if
  * the holder's hostname does not identify a machine.
  */
 const findHolderMachine = (lease: LeaseFacts, { machines }: Observed): MachineFacts | undefined => {
-  const hostnameMatches = machines.filter(({ hostname }) => hostname === getHolderHostname(lease))
+  const hostnameMatches = machines.filter(
+    ({ hostname }) => hostname === getHolderHostname(lease.holder),
+  )
   return hostnameMatches.length === 1
     ? hostnameMatches[0]
-    : machines.find(({ machine }) => machine === getHolderHostname(lease))
+    : machines.find(({ machine }) => machine === getHolderHostname(lease.holder))
 }
 
 /**
@@ -66,7 +63,7 @@ const inspectLease = (component: string, observed: Observed): Finding => {
 
   const ageMs = getLeaseAgeMs(lease, observed)
   const machine = findHolderMachine(lease, observed)?.machine
-  const holder = machine ?? getHolderHostname(lease)
+  const holder = machine ?? getHolderHostname(lease.holder)
   const age = formatSeconds(Math.max(0, ageMs))
   const text = `${holder} renewed ${age} ago, valid for ${formatSeconds(lease.durationMs)}`
   if (ageMs < lease.durationMs) return findingOk(component, text)

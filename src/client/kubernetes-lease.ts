@@ -18,3 +18,6 @@ export const nodeLeasesPath = getLeasesPath('kube-node-lease')
 /** A kubelet renews its Lease four times per duration. */
 export const getNodeRenewIntervalMs = ({ spec }: Lease): number =>
   ((spec?.leaseDurationSeconds ?? 40) * 1000) / 4
+
+/** Kubernetes components name the holder of their Lease `<host name>_<uuid>`. */
+export const getHolderHostname = (holder: string): string => holder.split('_')[0] ?? ''

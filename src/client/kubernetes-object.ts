@@ -62,7 +62,7 @@ interface Resource {
   namespaced: boolean
 }
 
-/** The kinds that quorate creates, listed here to save an API discovery request for each. */
+/** The kinds that quorate creates or drains, listed here to save an API discovery request each. */
 const knownResources: Readonly<Record<string, Resource>> = Object.fromEntries(
   (
     [
@@ -74,8 +74,10 @@ const knownResources: Readonly<Record<string, Resource>> = Object.fromEntries(
       ['v1', 'Service', 'services', true],
       ['v1', 'Endpoints', 'endpoints', true],
       ['v1', 'Pod', 'pods', true],
+      ['v1', 'ReplicationController', 'replicationcontrollers', true],
       ['apps/v1', 'DaemonSet', 'daemonsets', true],
       ['apps/v1', 'Deployment', 'deployments', true],
+      ['apps/v1', 'ReplicaSet', 'replicasets', true],
       ['apps/v1', 'StatefulSet', 'statefulsets', true],
       ['policy/v1', 'PodDisruptionBudget', 'poddisruptionbudgets', true],
       ['rbac.authorization.k8s.io/v1', 'ClusterRole', 'clusterroles', false],
@@ -109,6 +111,8 @@ export const getCollectionPath = (
   resource.namespaced
     ? `${getApiGroupPath(apiVersion)}/namespaces/${encodeURIComponent(namespace ?? 'default')}/${resource.plural}`
     : `${getApiGroupPath(apiVersion)}/${resource.plural}`
+
+export const getNamespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 export type { Resource }
 

@@ -190,8 +190,11 @@ export const listContainers = ({ spec }: Pod): Container[] => [
   ...(spec?.containers ?? []),
 ]
 
-export const isMirrorPod = ({ metadata }: Pod): boolean =>
-  metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
+export const isMirrorPod = ({
+  metadata,
+}: {
+  metadata: { annotations?: Record<string, string> | undefined }
+}): boolean => metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /** False for a pod that finishes by itself, as in a Job, and for a static pod. */
 export const isLongRunning = (pod: Pod): boolean =>

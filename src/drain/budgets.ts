@@ -33,6 +33,9 @@ export const findPodBudgets = ({ metadata }: Pod, budgets: readonly Budget[]): B
       matchesLabelSelector(selector, metadata.labels ?? {}),
   )
 
+export const selectBudgetPods = (budget: Budget, pods: readonly Pod[]): Pod[] =>
+  pods.filter((pod) => findPodBudgets(pod, [budget]).length > 0)
+
 /** Whether the budget never allows an eviction, even if all its pods are healthy. */
 const neverAllowsEviction = ({ metadata, status }: Budget): boolean =>
   status?.observedGeneration === metadata.generation &&

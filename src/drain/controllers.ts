@@ -1,7 +1,12 @@
 // The built-in controllers of pods, with the fields that decide how their pods may be stopped.
 
 import { groupBy } from '../base/group-by.js'
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import {
+  findKnownResource,
+  getApiGroupPath,
+  getCollectionPath,
+  type KubernetesObject,
+} from '../client/kubernetes-object.js'
 import {
   getApplicationName,
   getApplicationRef,
@@ -59,16 +64,19 @@ export interface Replicas {
   pods: readonly Pod[]
 }
 
-const collections: Readonly<Record<string, readonly [group: string, plural: string]>> = {
-  'apps/v1 Deployment': ['/apis/apps/v1', 'deployments'],
-  'apps/v1 ReplicaSet': ['/apis/apps/v1', 'replicasets'],
-  'apps/v1 StatefulSet': ['/apis/apps/v1', 'statefulsets'],
-  'apps/v1 DaemonSet': ['/apis/apps/v1', 'daemonsets'],
-  'batch/v1 Job': ['/apis/batch/v1', 'jobs'],
-  'v1 ReplicationController': ['/api/v1', 'replicationcontrollers'],
-}
+type ObjectType = Pick<KubernetesObject, 'apiVersion' | 'kind'>
 
-const getTypeKey = ({ apiVersion, kind }: KubernetesObject): string => `${apiVersion} ${kind}`
+const controllerTypes: readonly ObjectType[] = [
+  { apiVersion: 'apps/v1', kind: 'Deployment' },
+  { apiVersion: 'apps/v1', kind: 'ReplicaSet' },
+  { apiVersion: 'apps/v1', kind: 'StatefulSet' },
+  { apiVersion: 'apps/v1', kind: 'DaemonSet' },
+  { apiVersion: 'batch/v1', kind: 'Job' },
+  { apiVersion: 'v1', kind: 'ReplicationController' },
+]
+
+const hasType = (object: ObjectType, { apiVersion, kind }: ObjectType): boolean =>
+  object.apiVersion === apiVersion && object.kind === kind
 
 /** The controllers of these pods, by application. One request for each kind. */
 export const listControllers = async (
@@ -77,9 +85,9 @@ export const listControllers = async (
 ): Promise<Map<string, Controller>> => {
   const controllers = new Map<string, Controller>()
 
-  const listKind = async ([typeKey, [group, plural]]: [string, readonly string[]]) => {
-    const [apiVersion = '', kind = ''] = typeKey.split(' ')
-    const { items } = await client.list<Controller>(`${group}/${plural}`)
+  const listKind = async ({ apiVersion, kind }: ObjectType): Promise<void> => {
+    const path = `${getApiGroupPath(apiVersion)}/${findKnownResource(apiVersion, kind)?.plural}`
+    const { items } = await client.list<Controller>(path)
 
     for (const item of items) {
       const { namespace, name } = item.metadata
@@ -87,9 +95,9 @@ export const listControllers = async (
     }
   }
 
-  const usedTypes = new Set(pods.map(getApplicationRef).map(getTypeKey))
-  const usedCollections = Object.entries(collections).filter(([key]) => usedTypes.has(key))
-  await Promise.all(usedCollections.map(listKind))
+  const references = pods.map(getApplicationRef)
+  const usedTypes = controllerTypes.filter((type) => references.some((ref) => hasType(ref, type)))
+  await Promise.all(usedTypes.map(listKind))
 
   return controllers
 }
@@ -97,14 +105,25 @@ export const listControllers = async (
 /** Undefined if the controller of the pod's application is not built into Kubernetes. */
 export const getControllerPath = (pod: Pod): string | undefined => {
   const reference = getApplicationRef(pod)
-  const [group, plural] = collections[getTypeKey(reference)] ?? []
-  const { namespace, name } = reference.metadata
+  if (!controllerTypes.some((type) => hasType(reference, type))) return undefined
 
-  return group && `${group}/namespaces/${namespace}/${plural}/${name}`
+  const { apiVersion, kind, metadata } = reference
+  const resource = findKnownResource(apiVersion, kind)
+
+  return (
+    resource && `${getCollectionPath(apiVersion, resource, metadata.namespace)}/${metadata.name}`
+  )
 }
 
 export const listNamespacePods = async (client: NodeClient, namespace: string): Promise<Pod[]> =>
   (await client.list<Pod>(`/api/v1/namespaces/${namespace}/pods`)).items
+
+/** All pods in the namespaces of these pods. */
+export const listNeighbours = async (client: NodeClient, pods: readonly Pod[]): Promise<Pod[]> => {
+  const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace ?? 'default'))
+  const lists = await Promise.all([...namespaces].map((name) => listNamespacePods(client, name)))
+  return lists.flat()
+}
 
 export const groupReplicas = (
   pods: readonly Pod[],
@@ -137,10 +156,7 @@ export const readReplicas = async (
 
   await Promise.all([...groupBy(pods, getApplicationName)].map(readController))
 
-  const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace ?? 'default'))
-  const lists = await Promise.all([...namespaces].map((name) => listNamespacePods(client, name)))
-
-  return groupReplicas(lists.flat(), controllers)
+  return groupReplicas(await listNeighbours(client, pods), controllers)
 }
 
 /** Where an operator keeps its size is unknown, so its pods stand for it. */

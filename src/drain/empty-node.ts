@@ -10,7 +10,6 @@ import {
   getControllerRef,
   getGracePeriodMs,
   isPodTerminating,
-  isServing,
   listVolumeClaims,
   type Pod,
   podName,
@@ -27,7 +26,7 @@ import {
 } from './blocked-evictions.js'
 import { readNode } from './cordon.js'
 import type { DrainOptions, DrainResult } from './drain.js'
-import { evictInTurn } from './evict-in-turn.js'
+import { evictInTurn, isUnassessed } from './evict-in-turn.js'
 import { listFirstPods, listStartingPeers, listUnscheduledApplications } from './eviction-order.js'
 import { noWaits, type WaitReviewer, watchWaitingEvictions } from './eviction-watch.js'
 import { getLedger } from './ledger.js'
@@ -136,11 +135,8 @@ export class NodeEvictor {
 
     const runningPods = remainingPods.filter((pod) => !isPodTerminating(pod))
     const assessedPods = new Map(assessment.podsToEvict.map((pod) => [getUid(pod), pod]))
-    const isUnassessed = (pod: Pod): boolean => {
-      const assessed = assessedPods.get(getUid(pod))
-      return !assessed || (isServing(pod) && !isServing(assessed))
-    }
-    if (runningPods.some(isUnassessed)) return 'outdated'
+    const isOutdated = runningPods.some((pod) => isUnassessed(pod, assessedPods.get(getUid(pod))))
+    if (isOutdated) return 'outdated'
 
     const evictionCount = this.#movedPods.size
     const waiting = await this.#evict(client, assessment, runningPods)
@@ -187,7 +183,6 @@ export class NodeEvictor {
       ledger: getLedger(this.access),
       exempt: assessment.exempt,
       unplacedUids: this.#review.unplacedUids,
-      servingUids: new Set(queue.filter(isServing).map(getUid)),
     }
 
     const waiting = new Map<Uid, string>()

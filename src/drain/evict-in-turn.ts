@@ -28,15 +28,20 @@ export interface RoundRules {
   exempt: ReadonlySet<string>
   /** Replacements that fit on no node. */
   unplacedUids: ReadonlySet<string | undefined>
-  /** The pods that were ready when the drain was assessed. */
-  servingUids: ReadonlySet<string | undefined>
 }
 
-/** Evicts the pods of each application in the given order, and the applications in parallel. */
+/** Whether a pod has arrived or become ready since the assessment, which saw it as `assessed`. */
+export const isUnassessed = (pod: Pod, assessed: Pod | undefined): boolean =>
+  !assessed || (isServing(pod) && !isServing(assessed))
+
+/**
+ * Evicts the pods of each application in the given order, and the applications in parallel. `pods`
+ * are as the assessment saw them.
+ */
 export const evictInTurn = async (
   client: NodeClient,
   pods: readonly Pod[],
-  { ledger, exempt, unplacedUids, servingUids }: RoundRules,
+  { ledger, exempt, unplacedUids }: RoundRules,
 ): Promise<EvictionRound> => {
   const round: EvictionRound = { evicted: [], waiting: new Map() }
   if (pods.length === 0) return round
@@ -50,9 +55,12 @@ export const evictInTurn = async (
     !spec?.nodeName && unplacedUids.has(metadata.uid)
 
   /** Nothing is awaited between the count and its record, so that parallel drains take turns. */
-  const tryEvict = async (pod: Pod, listed: Replicas): Promise<string | undefined> => {
-    const isUnassessed = isServing(pod) && !servingUids.has(pod.metadata.uid)
-    if (isUnassessed) return `a new assessment of ${podName(pod)}`
+  const tryEvict = async (
+    pod: Pod,
+    assessed: Pod,
+    listed: Replicas,
+  ): Promise<string | undefined> => {
+    if (isUnassessed(pod, assessed)) return `a new assessment of ${podName(pod)}`
 
     const isStopped = (other: Pod): boolean =>
       other !== pod && !isPodTerminating(other) && ledger.isStopped(other)
@@ -80,7 +88,7 @@ export const evictInTurn = async (
       const pod = replicas?.pods.find(({ metadata }) => metadata.uid === queued.metadata.uid)
       if (!pod || !replicas) continue
 
-      const reason = earlierWait ?? (await tryEvict(pod, replicas))
+      const reason = earlierWait ?? (await tryEvict(pod, queued, replicas))
       if (reason === undefined) round.evicted.push(pod)
       else round.waiting.set(pod, reason)
 

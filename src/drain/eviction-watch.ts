@@ -10,7 +10,7 @@ import {
   isBlockedForGood,
   isOverdueFor,
 } from './blocked-evictions.js'
-import { findPodBudgets } from './budgets.js'
+import { selectBudgetPods } from './budgets.js'
 import { fitsNowhere } from './destinations.js'
 import { type DrainState, getReplicas, readDrainState } from './drain-state.js'
 import { getLedger } from './ledger.js'
@@ -87,8 +87,7 @@ export const watchWaitingEvictions = (access: ApiAccess, node: string): WaitRevi
         unreplaced: ledger.findUnreplaced(replicas, (other) => unplacedPods.includes(other)),
         isExempt: exempt.has(replicas.application),
         budgets: state.budgets,
-        listBudgetPods: (budget) =>
-          state.pods.filter((other) => findPodBudgets(other, [budget]).length > 0),
+        listBudgetPods: (budget) => selectBudgetPods(budget, state.pods),
         diagnose: (other) => diagnosePod(other, state),
       })
     }

@@ -4,7 +4,7 @@
 import { getOrCreate } from '../base/get-or-create.js'
 import { getApplicationName, isServing, type Pod, podName } from '../client/kubernetes-pod.js'
 import { type BlockedEviction, findBlockedEviction } from './blocked-evictions.js'
-import { type Budget, findPodBudgets, isOperatorManaged } from './budgets.js'
+import { type Budget, isOperatorManaged, selectBudgetPods } from './budgets.js'
 import type { Controller, Replicas } from './controllers.js'
 import { type DrainState, getReplicas } from './drain-state.js'
 import type { Unreplaced } from './eviction-rules.js'
@@ -69,9 +69,7 @@ export const rehearseEvictions = (state: DrainState, input: RehearsalInput): Reh
     const { application } = replicas
 
     const listBudgetPods = (budget: Budget): Pod[] => {
-      const peers = getOrCreate(podsByBudget, budget, () =>
-        state.pods.filter((other) => findPodBudgets(other, [budget]).length > 0),
-      )
+      const peers = getOrCreate(podsByBudget, budget, () => selectBudgetPods(budget, state.pods))
 
       // An operator changes its budgets once it sees the drain.
       return isOperatorManaged(pod, budget) ? peers : peers.map(getSuccessor)

@@ -4,7 +4,7 @@
 import { describeError } from '../../base/describe-error.js'
 import { until } from '../../base/until.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import { getNamespacePath, type KubernetesObject } from '../../client/kubernetes-object.js'
 import { problemError } from '../../model/problem.js'
 import { getConfigMapsPath, setLabel } from '../probes/clients/objects.js'
 import type { MeasuredCluster } from '../probes/measured-cluster.js'
@@ -12,7 +12,6 @@ import {
   createDrillNamespace,
   drillLabel,
   formatUsedBy,
-  getNamespacePath,
   isOrphaned,
   removeOrphanedNamespaces,
   usedByLabel,

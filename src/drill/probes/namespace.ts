@@ -6,6 +6,7 @@ import { isRunning } from '../../base/is-running.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
+import { getNamespacePath } from '../../client/kubernetes-object.js'
 import { problemError } from '../../model/problem.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 
@@ -13,8 +14,6 @@ export const drillLabel = 'quorate.dev/drill'
 /** Label with the computer and the process that uses the namespace. */
 export const usedByLabel = 'quorate.dev/used-by'
 export const formatUsedBy = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
-
-export const getNamespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 /**
  * Whether the process exited without removing its namespace. False for processes on other

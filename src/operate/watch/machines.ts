@@ -1,6 +1,7 @@
 // Converts the watcher's latest polls (`Facts`) into the machine, endpoint and leader status of a
 // snapshot. Each status includes when it was observed and when it becomes stale.
 
+import { getHolderHostname } from '../../client/kubernetes-lease.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { BalancerFacts, EtcdFacts } from '../../model/observed.js'
 import type {
@@ -134,8 +135,7 @@ const getLeaders = ({ leases, machines }: Facts): Snapshot['leases'] => {
   const items = (leases.last.observation.leases ?? [])
     .filter(({ name }) => name === 'kube-controller-manager' || name === 'kube-scheduler')
     .map(({ name, holder, renewAgeMs, durationMs, transitions }) => {
-      // The holder identity is `<host name>_<uuid>`.
-      const [host = ''] = holder.split('_')
+      const host = getHolderHostname(holder)
       const matches = machineFacts.filter(({ hostname }) => hostname === host)
       const machine = matches.length === 1 ? matches[0] : undefined
 

@@ -20,7 +20,7 @@ import type { NodeClient } from '../../drain/access.js'
 import {
   type Controller,
   isRollingOut,
-  listNamespacePods,
+  listNeighbours,
   resolveMaxUnavailable,
 } from '../../drain/controllers.js'
 import { isMovable, listPodsOnNode } from '../../drain/pods.js'
@@ -102,12 +102,6 @@ const describeApplication = async (
     ready: countExpectedPods(workload, readyPods.length),
     unready: unreadyPods.length,
   }
-}
-
-const listNeighbours = async (client: NodeClient, pods: readonly Pod[]): Promise<Pod[]> => {
-  const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace ?? 'default'))
-  const lists = await Promise.all([...namespaces].map((name) => listNamespacePods(client, name)))
-  return lists.flat()
 }
 
 /** The applications with ready pods on a node, followed by those that its pods could preempt. */

@@ -3,15 +3,12 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { getLeasesPath, type Lease } from '../../../client/kubernetes-lease.js'
+import { getHolderHostname, getLeasesPath, type Lease } from '../../../client/kubernetes-lease.js'
 import type { Interval } from '../samples.js'
 
 const leasesPath = getLeasesPath('kube-system')
 export const leaseNames = ['kube-controller-manager', 'kube-scheduler'] as const
 export type LeaseName = (typeof leaseNames)[number]
-
-/** `cp-1_5d0c...` is a process on a computer with the host name cp-1. */
-const getHolderHostname = (holder: string): string => holder.split('_')[0] ?? holder
 
 interface Tenure {
   holder: string

@@ -133,7 +133,7 @@ export const applyOverDefaults = async (
  * Sends all objects, and retries rejections that may be temporary: an operator or a chart can still
  * install a missing CRD. Throws addon-not-applied for the objects that remain rejected.
  */
-export const applyWithRetries = async (
+export const sendAddonObjects = async (
   ctx: StepContext,
   objects: readonly KubernetesObject[],
   send: (client: KubernetesClient, object: KubernetesObject) => Promise<unknown>,

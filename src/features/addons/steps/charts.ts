@@ -22,7 +22,7 @@ import { applyWithRetry } from '../../../steps/server-side-apply.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { amendRelease, findRelease } from '../client.js'
 import { describeUnreadyRelease } from '../observe.js'
-import { applyOverDefaults, applyWithRetries } from './apply.js'
+import { applyOverDefaults, sendAddonObjects } from './apply.js'
 import { changeBrokenWebhooks } from './broken-webhooks.js'
 import { hasSecrets } from './chart-input.js'
 import { type ManagedRelease, type ReleaseReview, reviewRelease } from './chart-review.js'
@@ -120,7 +120,7 @@ const requireValid = async (
   const objects = existing
     .filter(({ declared, arrives }) => !arrives && isReplaceable(declared))
     .map(({ declared }) => declared)
-  await applyWithRetries(ctx, objects, dryRun, desired?.secrets)
+  await sendAddonObjects(ctx, objects, dryRun, desired?.secrets)
 }
 
 /**

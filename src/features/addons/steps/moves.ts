@@ -16,7 +16,7 @@ import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { findApplyEntry } from '../../../steps/edits/object-fields.js'
 import { addonDefaults } from '../settings.js'
-import { applyOverDefaults, applyWithRetries } from './apply.js'
+import { applyOverDefaults, sendAddonObjects } from './apply.js'
 import { type DesiredAddon, listCoreObjects, readDesiredAddon } from './desired.js'
 import { isReplaceable } from './kinds.js'
 import {
@@ -109,7 +109,7 @@ export const takeOverObjects = async (
     })
   }
 
-  await applyWithRetries(ctx, objects, dryRun, secrets)
+  await sendAddonObjects(ctx, objects, dryRun, secrets)
   for (const object of objects) {
     await queryApiServer(ctx, (client) => transferOwnership(client, object, newOwner))
   }
@@ -201,7 +201,7 @@ export const prepareDeparture = async (
       })
     }
 
-    if (leaving.length > 0) await applyWithRetries(ctx, desired.objects, dryRun, desired.secrets)
+    if (leaving.length > 0) await sendAddonObjects(ctx, desired.objects, dryRun, desired.secrets)
     await takeOverObjects(ctx, otherOwner, {
       ...desired,
       objects: desired.objects.filter((object) =>

@@ -31,10 +31,10 @@ import { addonRecord, hasCondition } from '../observe.js'
 import { addonLabel } from '../render/built-in.js'
 import {
   applyOverDefaults,
-  applyWithRetries,
   formatKubectlCommand,
   getAddonTimeoutSeconds,
   groupIntoWaves,
+  sendAddonObjects,
 } from './apply.js'
 import { changeBrokenWebhooks } from './broken-webhooks.js'
 import { getJobRunKey, isJob, type JobRuns, readJobRuns, unfinishedMarker } from './jobs.js'
@@ -339,7 +339,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     await saveProgress()
     const results: KubernetesObject[] = []
     try {
-      await applyWithRetries(ctx, applied, async (client, object) =>
+      await sendAddonObjects(ctx, applied, async (client, object) =>
         results.push(await applyOverDefaults(client, object)),
       )
       recordedObjects = desired

@@ -3,6 +3,7 @@
 // remove the labels when the profile is switched off.
 
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import { getNamespacePath } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
@@ -20,17 +21,17 @@ import { enforceLabel, findRejectedWorkloads, type RejectedWorkload } from './re
  * stored in etcd, so the workloads of an earlier backup are reviewed again after a restore.
  */
 const markAnnotation = 'quorate.dev/pod-security'
-const namespacePath = (name: string): string => `/api/v1/namespaces/${name}`
 
 const isReviewed = async (client: KubernetesClient): Promise<boolean> =>
-  (await client.find(namespacePath('kube-system')))?.metadata.annotations?.[markAnnotation] ===
+  (await client.find(getNamespacePath('kube-system')))?.metadata.annotations?.[markAnnotation] ===
   'reviewed'
 
 const patchNamespace = (ctx: StepContext, name: string, metadata: object): Promise<unknown> =>
   queryApiServer(
     ctx,
     async (client) =>
-      (await client.find(namespacePath(name))) && client.patch(namespacePath(name), { metadata }),
+      (await client.find(getNamespacePath(name))) &&
+      client.patch(getNamespacePath(name), { metadata }),
   )
 
 const listNamespaces = (workloads: readonly RejectedWorkload[]): string[] =>

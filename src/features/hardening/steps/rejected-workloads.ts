@@ -1,4 +1,5 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import { isMirrorPod } from '../../../client/kubernetes-pod.js'
 import { findBaselineViolations, type PodTemplate } from './baseline.js'
 
 export const enforceLabel = 'pod-security.kubernetes.io/enforce'
@@ -35,12 +36,6 @@ const collections = {
 }
 
 /**
- * Mirror pods are skipped, because admission cannot keep the kubelet from starting a static pod.
- */
-const isMirrorPod = ({ metadata }: Workload): boolean =>
-  metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
-
-/**
  * Finds the workloads whose next pod the default baseline level would reject. Pods are checked too,
  * because webhooks and operators modify them, and so are the ReplicaSets that a rollback would use.
  * Each is reported under its top-level controller.
@@ -62,6 +57,7 @@ export const findRejectedWorkloads = async (
     (await client.list<Workload>(path)).items.map((item) => ({ ...item, kind })),
   )
 
+  // Mirror pods are skipped, because admission cannot keep the kubelet from starting a static pod.
   const workloads = (await Promise.all(lists))
     .flat()
     .filter(
