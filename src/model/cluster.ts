@@ -230,11 +230,16 @@ export const workers = (cluster: Cluster): MachineSpec[] => listMachinesWithRole
 export const balancers = (cluster: Cluster): MachineSpec[] =>
   listMachinesWithRole(cluster, 'balancer')
 
+/** Whether a machine runs a kubelet. */
+export const isNode = ({ roles }: { roles: readonly Role[] }): boolean =>
+  roles.includes('control-plane') || roles.includes('worker')
+
 /** Machines that run a kubelet. */
-export const nodes = (cluster: Cluster): MachineSpec[] =>
-  cluster.machines.filter(
-    (machine) => machine.roles.includes('control-plane') || machine.roles.includes('worker'),
-  )
+export const nodes = (cluster: Cluster): MachineSpec[] => cluster.machines.filter(isNode)
+
+export const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
+
+export const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'routed'
 
 /**
  * Whether two revisions of a cluster describe the same machine. A different address means a

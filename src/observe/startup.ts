@@ -6,7 +6,7 @@ import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
-import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
+import { type Cluster, hasEtcdPod, isNode, type MachineSpec } from '../model/cluster.js'
 import { caPath, kubeletKubeconfig, pkiDir } from '../model/managed-file.js'
 import { hasKubeProxy } from '../model/node.js'
 import { getProxyKind } from '../model/proxy.js'
@@ -26,9 +26,6 @@ import {
   listStaticPods,
   parseManifestFiles,
 } from './stray-manifests.js'
-
-const isNode = ({ roles }: MachineSpec): boolean =>
-  roles.includes('control-plane') || roles.includes('worker')
 
 const etcdDirectories = ['/var/lib/etcd', '/var/lib/etcd/member', '/var/lib/etcd/member/wal']
 

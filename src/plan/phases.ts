@@ -11,6 +11,7 @@ import {
   getTopology,
   hasEtcdPod,
   hasVirtualIp,
+  isHosted,
   type MachineSpec,
   nodes,
   workers,
@@ -181,7 +182,6 @@ const afterDataSetAside = [same('restore/stop'), same('recovery/begin'), same('r
 const afterRestore = [all('restore/stop')]
 
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
-const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** While a worker is drained, its CoreDNS replica may run on a control plane. */
 const afterDrains = [all('nodes/drain'), all('reboot/machine')]

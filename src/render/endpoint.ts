@@ -8,6 +8,7 @@ import {
   controlPlanes,
   hasVirtualIp,
   isEndpointNameOnly,
+  isNode,
   type MachineSpec,
   nodeLocalAddress,
   nodes,
@@ -130,7 +131,5 @@ export const getProxyBinding = (
   if (hasVirtualIp(cluster)) return machine.roles.includes('balancer') ? 'virtual-ip' : undefined
   if (cluster.balancer !== 'node-local') return undefined
 
-  return machine.roles.includes('control-plane') || machine.roles.includes('worker')
-    ? 'loopback'
-    : undefined
+  return isNode(machine) ? 'loopback' : undefined
 }

@@ -12,6 +12,7 @@ import {
   controlPlanes,
   etcdMachines,
   hasEtcdPod,
+  isNode,
   type MachineSpec,
 } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
@@ -281,7 +282,6 @@ export const machineFiles = (
   timing: Timing,
   options: MachineFilesOptions,
 ): ManagedFile[] => {
-  const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   const hasEtcdService = machine.roles.includes('etcd') && !hasEtcdPod(machine)
 
   const files = [
@@ -289,7 +289,7 @@ export const machineFiles = (
     // No family means Debian or Ubuntu.
     ...(options.isHost && options.family === undefined ? [needrestartFile] : []),
     ...balancerFiles(cluster, machine, timing, options),
-    ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),
+    ...(isNode(machine) ? nodeFiles(cluster, machine, timing, options) : []),
     ...healthGateFiles(cluster, machine, timing),
     ...metricsFiles(cluster, machine),
     ...fastFailoverFiles(cluster, machine, timing),

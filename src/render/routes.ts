@@ -18,7 +18,13 @@ import {
 } from '../features/pod-network/render.js'
 import { getKubeProxyMode } from '../features/proxy-mode/model.js'
 import { withKeptRetries } from '../features/takeover/render.js'
-import { type Cluster, listApiEndpoints, type MachineSpec, nodes } from '../model/cluster.js'
+import {
+  type Cluster,
+  isNode,
+  listApiEndpoints,
+  type MachineSpec,
+  nodes,
+} from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
@@ -38,9 +44,6 @@ export const networkScriptPath = `${libexec}/network`
 export const watchUnit = 'quorate-network-watch.service'
 export const podRoutesPath = '/etc/quorate/pod-routes'
 export const networkSettingsPath = '/etc/quorate/network'
-
-const isNode = (machine: MachineSpec): boolean =>
-  machine.roles.includes('control-plane') || machine.roles.includes('worker')
 
 /**
  * `getPodCidr` returns the pod subnet of each node. Routes are set only with the plugin `routed`.

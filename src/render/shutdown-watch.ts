@@ -1,4 +1,4 @@
-import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
+import { type Cluster, isNode, type MachineSpec, nodes } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 
@@ -9,9 +9,7 @@ const script = `${libexec}/shutdown-watch`
  * Only where pods can move to another node. A node that was taken over has no graceful shutdown.
  */
 export const watchesShutdown = (cluster: Cluster, { roles, keep }: MachineSpec): boolean =>
-  !keep &&
-  (roles.includes('worker') || roles.includes('control-plane')) &&
-  nodes(cluster).length > 1
+  !keep && isNode({ roles }) && nodes(cluster).length > 1
 
 /**
  * Takes the pods of a node that shuts down out of their Services. guest/services/shutdown-watch.sh

@@ -1,7 +1,7 @@
 // Reduces the observed state of a cluster to a "mark" per machine: the health level and short notes
 // that `quorate status` shows.
 
-import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import { type Cluster, isNode, type MachineSpec } from '../../model/cluster.js'
 import { hasLogin } from '../../model/condition.js'
 import type { Observed } from '../../model/observed.js'
 
@@ -117,7 +117,7 @@ const evaluateMachine = (
   if (roles.includes('balancer')) evaluateBalancer(name, observed, report)
   if (roles.includes('etcd')) evaluateEtcdMember(name, observed, leaderId, report)
   if (roles.includes('control-plane')) evaluateApiServer(name, observed, report)
-  if (roles.includes('control-plane') || roles.includes('worker')) {
+  if (isNode({ roles })) {
     evaluateNode(name, observed, report)
   }
 

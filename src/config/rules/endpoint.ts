@@ -7,6 +7,7 @@ import {
   type Cluster,
   controlPlanes,
   hasVirtualIp,
+  isNode,
   isSameApiEndpoint,
   listApiEndpoints,
   type MachineSpec,
@@ -241,10 +242,9 @@ export const nodeLocalAddressFree: Rule = ({ cluster, wire }) => {
  * IP.
  */
 const listUsedPorts = (machine: MachineSpec): [number, string][] => {
-  const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   return [
     [machine.ssh?.port ?? 22, 'sshd'],
-    ...(isNode ? ([[10_250, 'kubelet'], [10_256, 'kube-proxy']] as [number, string][]) : []), // biome-ignore format: pairs
+    ...(isNode(machine) ? ([[10_250, 'kubelet'], [10_256, 'kube-proxy']] as [number, string][]) : []), // biome-ignore format: pairs
   ]
 }
 

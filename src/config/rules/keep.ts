@@ -2,6 +2,7 @@
 // such as the Corefile or kube-proxy.
 
 import { needsKeptProxy } from '../../features/takeover/model.js'
+import { isNode } from '../../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
 import { reportBadValue, reportNoEffect } from './components.js'
 import { machinePath, type Rule } from './rule.js'
@@ -13,9 +14,6 @@ export const keptParts: Rule = ({ cluster }) => {
     keep.corefile && hasCoredns(cluster)
       ? (['stubDomains', 'upstreams'] as const).filter((field) => dns[field])
       : []
-
-  const isNode = (roles: readonly string[]): boolean =>
-    roles.includes('control-plane') || roles.includes('worker')
 
   const findings = ignoredDnsFields.map((field) =>
     reportNoEffect(
@@ -39,7 +37,7 @@ export const keptParts: Rule = ({ cluster }) => {
   }
 
   for (const [i, machine] of machines.entries()) {
-    if (machine.keep && !isNode(machine.roles)) {
+    if (machine.keep && !isNode(machine)) {
       findings.push(reportNoEffect(machinePath(i, 'keep'), 'the machine is not a node'))
     }
   }

@@ -1,5 +1,5 @@
 import { getIpv6PodCidr } from '../../config/pod-cidr.js'
-import { type Cluster, type MachineSpec, nodes } from '../../model/cluster.js'
+import { type Cluster, isRouted, type MachineSpec, nodes } from '../../model/cluster.js'
 import { libexec, type ManagedFile } from '../../model/managed-file.js'
 import { guestFile } from '../../package.js'
 import { usesVxlan } from '../pod-network/model.js'
@@ -12,8 +12,6 @@ export const ipv6ScriptPath = `${libexec}/network-ipv6`
 /** Whether the machine forwards IPv6 packets to pods. */
 export const forwardsIpv6 = (cluster: Cluster, machine: MachineSpec): boolean =>
   machine.ipv6Address !== undefined && nodes(cluster).some(({ name }) => name === machine.name)
-
-const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'routed'
 
 /** Variables of guest/services/network-ipv6.sh and firewall.sh. */
 export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {

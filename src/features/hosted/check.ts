@@ -12,14 +12,12 @@ import {
   findingUnknown,
   formatNameList,
 } from '../../check/check.js'
-import { apiServerCount, type Cluster, hostedReplicas } from '../../model/cluster.js'
+import { apiServerCount, type Cluster, hostedReplicas, isHosted } from '../../model/cluster.js'
 import type { ApiServerFacts, Observed } from '../../model/observed.js'
 import { summarizeReadyzFailures } from '../../observe/api-facts.js'
 import { apiEndpoints } from '../../render/endpoint.js'
 import { type HostedFacts, listComponentPods } from './observe.js'
 import { hostedComponents } from './render/names.js'
-
-const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** Endpoints with a ready API server, as the host cluster reports them. */
 export const listServingEndpoints = (cluster: Cluster, facts: HostedFacts): string[] => {

@@ -1,6 +1,6 @@
 // The components that run on a machine, and where each keeps its configuration and its data.
 
-import { type Cluster, hasEtcdPod, type MachineSpec } from '../../model/cluster.js'
+import { type Cluster, hasEtcdPod, isNode, type MachineSpec } from '../../model/cluster.js'
 import { getProxyKind } from '../../model/proxy.js'
 import { getProxyBinding } from '../../render/endpoint.js'
 import { etcdConfigPath, etcdDataDir } from '../../render/etcd.js'
@@ -65,7 +65,7 @@ export const listComponents = (cluster: Cluster, machine: MachineSpec): Componen
   const { roles } = machine
   const components: Component[] = []
 
-  if (roles.includes('control-plane') || roles.includes('worker')) {
+  if (isNode({ roles })) {
     components.push(...nodeComponents)
   }
 

@@ -17,6 +17,7 @@ import {
   balancers,
   type Cluster,
   hasVirtualIp,
+  isRouted,
   listApiEndpointAddresses,
   listApiEndpoints,
   type MachineSpec,
@@ -57,8 +58,6 @@ export interface Scope {
 
 /** The most likely port of a Service with an address of the pool. */
 const httpsPort = 443
-
-const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'routed'
 
 const listPools = ({ loadBalancer }: Cluster): Range[] =>
   (loadBalancer?.addressPool ?? []).flatMap((pool) => parsePool(pool) ?? [])

@@ -4,7 +4,7 @@
 
 import type { Mapping } from '../../../base/merge.js'
 import { listDiscoveredMachines } from '../../../discover/machines.js'
-import type { MachineSpec, Role } from '../../../model/cluster.js'
+import { isNode, type MachineSpec, type Role } from '../../../model/cluster.js'
 import type { Discovery } from '../../../model/discovery.js'
 import { dnsSettings, kubeProxySettings } from './addons.js'
 import { podsBypassBalancer } from './api-access.js'
@@ -47,9 +47,6 @@ export const listLiveHosts = (discovery: Discovery): Host[] =>
     return host?.live ? [{ ...host, live: host.live, machine }] : []
   })
 
-const isNode = ({ machine: { roles } }: Host): boolean =>
-  roles.includes('control-plane') || roles.includes('worker')
-
 const omitCommon = (settings: Mapping = {}, common: Mapping): Mapping =>
   Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in common)))
 
@@ -87,7 +84,9 @@ export const describeCluster = (
     listensEverywhere.length === listHostsWithRole(draft, 'control-plane').length
 
   const kubelets = new Map(
-    draft.hosts.filter(isNode).map((host) => [host, kubeletSettings(draft, host, network)]),
+    draft.hosts
+      .filter(({ machine }) => isNode(machine))
+      .map((host) => [host, kubeletSettings(draft, host, network)]),
   )
   const kubeletList = [...kubelets.values()]
   const kubelet = {

@@ -11,6 +11,7 @@ import {
 } from '../../../config/versions.js'
 import { getNodeInternalIp } from '../../../doctor/live/topology.js'
 import { isManagedByPacemaker } from '../../../doctor/pacemaker/hosts.js'
+import { isNode } from '../../../model/cluster.js'
 import {
   type DiscoveredHost,
   type Discovery,
@@ -124,9 +125,7 @@ const checkVersion = ({ obstacles }: Draft, version: string): void => {
 }
 
 const checkNodesReachable = ({ discovery, obstacles }: Draft): void => {
-  const unreachableNodes = discovery.unreached?.filter(
-    ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
-  )
+  const unreachableNodes = discovery.unreached?.filter(isNode)
 
   for (const { name, address, reason } of unreachableNodes ?? []) {
     const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === name)

@@ -4,7 +4,7 @@
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
-import type { MachineSpec } from '../../../model/cluster.js'
+import { isNode, type MachineSpec } from '../../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import { kubeadmConfigPath, kubeadmPatchesDir } from '../../../render/kubeadm.js'
 import { kubeletUnitPath } from '../../../render/systemd.js'
@@ -28,7 +28,7 @@ const nodeFiles = [
 ]
 
 const listReplacedPaths = ({ roles }: MachineSpec): string[] => [
-  ...(roles.includes('control-plane') || roles.includes('worker') ? nodeFiles : []),
+  ...(isNode({ roles }) ? nodeFiles : []),
   ...(roles.includes('balancer') ? balancerConfigPaths : []),
 ]
 
