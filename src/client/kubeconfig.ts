@@ -1,4 +1,5 @@
 import { parse } from 'yaml'
+import { stripBrackets } from '../base/host.js'
 import { discardError } from '../base/trace.js'
 
 export type KubeconfigFields = Record<string, unknown>
@@ -55,6 +56,19 @@ export const getPemField = (
   return typeof path === 'string' && path ? { path } : {}
 }
 
+/**
+ * The text of a PEM field. If it is in a file, this returns the result of `readFile`, which gets
+ * the path as the kubeconfig has it.
+ */
+export const readPemField = <Text extends string | Promise<string>>(
+  fields: KubeconfigFields,
+  name: string,
+  readFile: (path: string) => Text,
+): Text | string | undefined => {
+  const { text, path } = getPemField(fields, name)
+  return path === undefined ? text : readFile(path)
+}
+
 /** The host and port of an http:// or https:// URL, or of HOST:PORT. */
 export const parseHostAndPort = (
   server: unknown,
@@ -70,7 +84,7 @@ export const parseHostAndPort = (
   const fallbackPort = hasExplicitPort ? schemePort : (defaultPort ?? schemePort)
   const port = Number(url.port) || fallbackPort
 
-  return { host: url.hostname.replace(/^\[|\]$/g, ''), port }
+  return { host: stripBrackets(url.hostname), port }
 }
 
 /** The server of the current context. Undefined if the text is not a usable kubeconfig. */
