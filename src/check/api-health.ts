@@ -1,9 +1,10 @@
 // Health checks for failures that occur although the API servers are ready. They are advisory, so
 // no change waits for them: either the user has to repair the failure, or the change itself does.
 
-import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemNameWith } from '../model/problem-data.js'
 import {
   type Check,
+  type CheckPlaceholder,
   checkFailed,
   checkPassed,
   checkUnknown,
@@ -14,7 +15,10 @@ import { needsManagedFiles } from './requirements.js'
 
 const maxShownFailures = 3
 
-const expectNoFailures = (failures: string[] | undefined, problemName: ProblemName): Evaluation => {
+const expectNoFailures = (
+  failures: string[] | undefined,
+  problemName: ProblemNameWith<CheckPlaceholder>,
+): Evaluation => {
   if (!failures) return checkUnknown('the API was not queried')
   if (failures.length === 0) return checkPassed('nothing found')
 

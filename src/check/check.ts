@@ -7,8 +7,9 @@ import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Condition, hasLogin, withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
-import { type Problem, problem } from '../model/problem.js'
+import { buildUncheckedProblem, type Problem } from '../model/problem.js'
 import type { ProblemName } from '../model/problem-codes.js'
+import type { Placeholder, ProblemData, ProblemNameWith } from '../model/problem-data.js'
 import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
 import { listFencedWorkers } from './fenced.js'
@@ -21,6 +22,16 @@ interface FailureDetails {
   severity?: Problem['severity']
   data?: Problem['data']
 }
+
+/** The placeholders that `defineCheck` fills in for every failure. */
+export type CheckPlaceholder = 'id' | 'claim' | 'evidence'
+
+/** The details that supply the other placeholders of a problem. */
+type RequiredDetails<Name extends ProblemName> = FailureDetails &
+  ('machine' extends Placeholder<Name> ? { machine: string } : unknown) &
+  (Placeholder<Name> extends CheckPlaceholder | 'machine'
+    ? unknown
+    : { data: ProblemData<Name, CheckPlaceholder | 'machine'> })
 
 /** A verdict and its evidence. `defineCheck` turns it into the `CheckResult` that users see. */
 export type Evaluation =
@@ -84,7 +95,16 @@ export const withNote = (evaluation: Evaluation, note: string | undefined): Eval
     ? { ...evaluation, notes: [...(evaluation.notes ?? []), note] }
     : evaluation
 
-export const checkFailed = (
+interface FailureFactory {
+  (problemName: ProblemNameWith<CheckPlaceholder>, evidence: string): Evaluation
+  <Name extends ProblemName>(
+    problemName: Name,
+    evidence: string,
+    details: RequiredDetails<Name>,
+  ): Evaluation
+}
+
+const buildFailure = (
   problemName: ProblemName,
   evidence: string,
   details: FailureDetails = {},
@@ -94,6 +114,8 @@ export const checkFailed = (
   problemName,
   ...details,
 })
+
+export const checkFailed: FailureFactory = buildFailure
 
 /** The facts are not sufficient for a verdict. This never counts as a pass. */
 export const checkUnknown = (
@@ -125,7 +147,7 @@ const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): Che
 
   return {
     ...result,
-    problem: problem(problemName, problemData, problemOptions),
+    problem: buildUncheckedProblem(problemName, problemData, problemOptions),
     ...location,
     ...(machines.length > 0 ? { machines: [...machines] } : {}),
   }
@@ -235,31 +257,42 @@ export const defineCheck = (definition: CheckDefinition): Check => ({
   },
 })
 
-/** The state of one item, such as a machine or an etcd member, in a check that covers several. */
-export type Finding = {
+export type OptionalData = Problem['data'] | undefined
+
+/**
+ * The state of one item, such as a machine or an etcd member, in a check that covers several. The
+ * `data` of a failure has values for the placeholders in the problem's texts.
+ */
+export type Finding<Data extends OptionalData = OptionalData> = {
   name: string
-  state: 'ok' | 'failed' | 'unknown'
   text: string
   /** The machine to which a failure is attributed. Default: `name`. */
   machine?: string
-  /** Values for the placeholders in the problem's texts. */
-  data?: Problem['data']
-}
+} & ({ state: 'ok' | 'unknown' } | { state: 'failed'; data: Data })
 
-export const findingOk = (name: string, text = ''): Finding => ({ name, state: 'ok', text })
+/** The placeholders that `evaluateFindings` fills in. */
+export type FindingPlaceholder = CheckPlaceholder | 'machine' | 'name'
 
-export const findingFailed = (
+type FindingData<Name extends ProblemName> =
+  Placeholder<Name> extends FindingPlaceholder
+    ? OptionalData
+    : ProblemData<Name, FindingPlaceholder>
+
+export const findingOk = (name: string, text = ''): Finding<never> => ({ name, state: 'ok', text })
+
+export const findingFailed = <Data extends OptionalData = undefined>(
   name: string,
   text: string,
-  details: { machine?: string; data?: Problem['data'] } = {},
-): Finding => ({
+  details: { machine?: string; data?: Data } = {},
+): Finding<NoInfer<Data>> => ({
   name,
   state: 'failed',
   text,
   ...details,
+  data: details.data as Data,
 })
 
-export const findingUnknown = (name: string, text = 'not checked'): Finding => ({
+export const findingUnknown = (name: string, text = 'not checked'): Finding<never> => ({
   name,
   state: 'unknown',
   text,
@@ -294,9 +327,9 @@ const listMachines = (findings: readonly Finding[]): string[] => [
  * Combines findings into one verdict: False if any has failed, otherwise Unknown if any is unknown
  * or there are none, otherwise True.
  */
-export const evaluateFindings = (
-  findings: readonly Finding[],
-  problemName: ProblemName,
+export const evaluateFindings = <Name extends ProblemName>(
+  findings: readonly Finding<FindingData<NoInfer<Name>>>[],
+  problemName: Name,
   passEvidence: string | ((findings: readonly Finding[]) => string),
   severity?: Problem['severity'],
 ): Evaluation => {
@@ -305,7 +338,7 @@ export const evaluateFindings = (
   const failures = findings.filter((finding) => finding.state === 'failed')
   const [firstFailure] = failures
   if (firstFailure) {
-    return checkFailed(problemName, formatFindings(failures), {
+    return buildFailure(problemName, formatFindings(failures), {
       machine: getMachine(firstFailure),
       machines: listMachines(failures),
       ...(severity ? { severity } : {}),

@@ -1,6 +1,6 @@
 import { groupBy } from '../base/group-by.js'
-import type { ProblemName } from '../model/problem-codes.js'
-import { checkFailed, type Evaluation } from './check.js'
+import type { ProblemNameWith } from '../model/problem-data.js'
+import { type CheckPlaceholder, checkFailed, checkUnknown, type Evaluation } from './check.js'
 
 /** Machines that report the same value, such as a hash or an etcd leader. */
 export interface ValueGroup {
@@ -19,10 +19,10 @@ export const groupMachinesByValue = <Facts extends { machine: string }>(
 
 /** Fails a check whose machines disagree, and attributes the failure to the smallest group. */
 export const reportDisagreement = (
-  problemName: ProblemName,
+  problemName: ProblemNameWith<CheckPlaceholder | 'machine'>,
   groups: readonly ValueGroup[],
   evidence: string,
 ): Evaluation => {
   const outlier = groups[0]?.machines[0]
-  return checkFailed(problemName, evidence, outlier ? { machine: outlier } : {})
+  return outlier ? checkFailed(problemName, evidence, { machine: outlier }) : checkUnknown(evidence)
 }

@@ -2,7 +2,7 @@
 
 import { type Cluster, etcdMachines } from '../model/cluster.js'
 import type { EtcdFacts, Observed } from '../model/observed.js'
-import { type Finding, findingUnknown } from './check.js'
+import { type Finding, findingUnknown, type OptionalData } from './check.js'
 
 /**
  * The names under which the members appear in the facts: machine names, or host:port for an
@@ -23,11 +23,11 @@ export const listReachableMembers = (observed: Observed): EtcdFacts[] =>
   observed.etcd.filter((facts) => facts.reachable)
 
 /** Returns a finding for each expected member. It is unknown if the member does not respond. */
-export const inspectMembers = (
+export const inspectMembers = <Data extends OptionalData = never>(
   cluster: Cluster,
   observed: Observed,
-  inspect: (facts: EtcdFacts) => Finding,
-): Finding[] =>
+  inspect: (facts: EtcdFacts) => Finding<Data>,
+): Finding<Data>[] =>
   listExpectedMembers(cluster).map((name) => {
     const facts = findMemberFacts(observed, name)
     if (!facts) return findingUnknown(name)

@@ -47,7 +47,9 @@ const restorable = [
   /\/pki\/(etcd\/|apiserver|front-proxy|kubelet|ca\.|sa\.)\S* is missing/,
 ]
 
-const withBootHint = (finding: Finding): Finding => {
+const withBootHint = (finding: Finding): Finding<{ next: string }> => {
+  if (finding.state !== 'failed') return finding
+
   const next = restorable.some((pattern) => pattern.test(finding.text))
     ? formatHint('{apply}')
     : `correct that on ${finding.name}; quorate plan shows edits of quorate's files`
@@ -74,7 +76,13 @@ const adviseOnStale = ({ name, text }: Finding): string =>
     ? formatHint('{apply}')
     : `undo the edit (quorate plan shows it), or restart the component on ${name}`
 
-const withHint = (cluster: Cluster, { startup = [] }: Live, finding: Finding): Finding => {
+const withHint = (
+  cluster: Cluster,
+  { startup = [] }: Live,
+  finding: Finding,
+): Finding<{ next: string }> => {
+  if (finding.state !== 'failed') return finding
+
   const repair = startup.find(({ machine }) => machine === finding.name)?.manifestRepair
   const next = repair ? formatSshHint(cluster, finding.name, repair) : adviseOnStale(finding)
   return { ...finding, data: { next } }

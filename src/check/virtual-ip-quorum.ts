@@ -14,6 +14,7 @@ import {
   findingUnknown,
   formatFindingNames,
   formatNameList,
+  type OptionalData,
 } from './check.js'
 import { needsBalancerLogins, needsClusterFile, needsManagedConfiguration } from './requirements.js'
 
@@ -21,11 +22,11 @@ import { needsBalancerLogins, needsClusterFile, needsManagedConfiguration } from
  * Returns a finding for each balancer. It is unknown if the balancer is unreachable, or if
  * `inspect` returns undefined because a fact is missing.
  */
-export const inspectBalancers = (
+export const inspectBalancers = <Data extends OptionalData = never>(
   cluster: Cluster,
   observed: Observed,
-  inspect: (facts: BalancerFacts) => Finding | undefined,
-): Finding[] =>
+  inspect: (facts: BalancerFacts) => Finding<Data> | undefined,
+): Finding<Data>[] =>
   balancers(cluster).map(({ name }) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
     const finding = facts && facts.reachable !== false ? inspect(facts) : undefined

@@ -4,7 +4,7 @@
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { Observed } from '../model/observed.js'
-import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemNameWith } from '../model/problem-data.js'
 import type { Live, ProbeResponse } from '../observe/live.js'
 import { isProbePod, listProbedMachines } from '../observe/probes.js'
 import { isTimeoutMessage } from '../observe/restrictions.js'
@@ -15,6 +15,7 @@ import {
   defineCheck,
   type Evaluation,
   evaluateFindings,
+  type FindingPlaceholder,
   findingFailed,
   findingOk,
   findingUnknown,
@@ -94,7 +95,7 @@ const readyCheck = defineCheck({
 
 /** Returns the evaluation function for the probe pods' connections to one kind of target. */
 const evaluateConnections =
-  (targetKind: ProbeResponse['targetKind'], problemName: ProblemName) =>
+  (targetKind: ProbeResponse['targetKind'], problemName: ProblemNameWith<FindingPlaceholder>) =>
   (cluster: Cluster, observed: Observed, live: Live): Evaluation => {
     const { probes, testPolicy: networkPolicy } = live
     if (!probes) return checkUnknown('the probe pods were not queried')

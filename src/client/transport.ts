@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import { ProblemError, problem } from '../model/problem.js'
-import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemNameWith } from '../model/problem-data.js'
 
 /**
  * Opens a TCP connection. Has the same signature as `Fleet.dial`, which reaches the network
@@ -43,7 +43,7 @@ export type Phase = 'dial' | 'tls' | 'write' | 'first-byte' | 'body'
 /** `unknown` = the server may have processed the call; `definite` = it certainly did not. */
 export type Outcome = 'definite' | 'unknown'
 
-const problemByPhase: Record<Phase, ProblemName> = {
+const problemByPhase: Record<Phase, ProblemNameWith<'endpoint' | 'reason' | 'elapsedMs'>> = {
   dial: 'connection-failed',
   tls: 'tls-handshake-failed',
   write: 'request-not-sent',

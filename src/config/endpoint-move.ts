@@ -46,9 +46,11 @@ export const validateEndpointChange = (applied: Cluster, desired: Cluster): Prob
   const newValue = formatEndpoint(desired.endpoint)
   if (!mustKeepAddress(applied, desired)) return []
   if (applied.hosted) {
-    return oldValue === newValue
-      ? []
-      : [problem('field-cannot-change', { field: 'spec.endpoint', was: oldValue, now: newValue })]
+    if (oldValue === newValue) return []
+
+    const change = { field: 'spec.endpoint', was: oldValue, now: newValue }
+    const reason = 'the nodes of a hosted control plane would lose their connection to it'
+    return [problem('field-cannot-change', { ...change, reason })]
   }
   if (!isEndpointNameOnly(desired) && !servesApiAt(applied, desired.endpoint)) {
     const hint = `keep ${oldValue} as spec.endpoint, add ${newValue} to spec.endpoint.also, and apply the file. Then exchange the two, and apply it again`

@@ -1,5 +1,6 @@
-import { type Problem, problem } from '../model/problem.js'
+import { buildUncheckedProblem, type Problem } from '../model/problem.js'
 import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemData, ProblemNameWith } from '../model/problem-data.js'
 
 export type FieldPath = readonly (string | number)[]
 
@@ -13,21 +14,26 @@ export interface Finding {
   intendedPath?: FieldPath
 }
 
-export const errorAt = (
+interface FindingFactory {
+  (name: ProblemNameWith<never>, path: FieldPath): Finding
+  <Name extends ProblemName>(name: Name, path: FieldPath, data: ProblemData<Name>): Finding
+}
+
+export const errorAt: FindingFactory = (
   name: ProblemName,
   path: FieldPath,
   data: Problem['data'] = {},
 ): Finding => ({
-  problem: problem(name, data),
+  problem: buildUncheckedProblem(name, data),
   path,
 })
 
-export const warningAt = (
+export const warningAt: FindingFactory = (
   name: ProblemName,
   path: FieldPath,
   data: Problem['data'] = {},
 ): Finding => ({
-  problem: problem(name, data, { severity: 'warning' }),
+  problem: buildUncheckedProblem(name, data, { severity: 'warning' }),
   path,
 })
 

@@ -15,6 +15,13 @@ import { type Problem, problem } from '../model/problem.js'
 import { findAbandonedEndpoint, validateEndpointChange } from './endpoint-move.js'
 import { getNodePodCidr } from './pod-cidr.js'
 
+const networkReasons = {
+  podSubnet: 'nodes keep their pod subnets',
+  serviceSubnet: 'Services keep their addresses',
+  dnsDomain: 'running pods keep their DNS domain',
+  machineSubnet: "the nodes' pod subnets and the identity of etcd depend on it",
+}
+
 /**
  * Existing Services and pods keep their addresses, Nodes their pod subnet, and running pods their
  * DNS domain: one half of the cluster would use the old value, the other half the new one.
@@ -52,6 +59,7 @@ const validateNetworkChange = (applied: Cluster, desired: Cluster): Problem[] =>
         field: `spec.network.${field}`,
         was: previous[field],
         now: next[field],
+        reason: networkReasons[field],
       }),
     )
 }

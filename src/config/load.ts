@@ -8,7 +8,8 @@ import { type Document, LineCounter, parseDocument, visit, type YAMLError } from
 import { discardError } from '../base/trace.js'
 import type { Cluster, HostedControlPlane } from '../model/cluster.js'
 import { type Position, type Problem, problem } from '../model/problem.js'
-import { type ProblemName, problemCodes } from '../model/problem-codes.js'
+import { problemCodes } from '../model/problem-codes.js'
+import type { ProblemNameWith } from '../model/problem-data.js'
 import { coerceToSchema } from './coerce.js'
 import { convert, convertHosted } from './convert.js'
 import { replaceDeprecatedValues } from './deprecated-values.js'
@@ -42,7 +43,7 @@ export interface ClusterLoadResult {
   locate?: (finding: Finding) => Problem
 }
 
-const classifySyntaxError = (error: YAMLError): ProblemName => {
+const classifySyntaxError = (error: YAMLError): ProblemNameWith<'reason'> => {
   if (error.code === 'DUPLICATE_KEY') return 'duplicate-field'
   if (error.code === 'MULTIPLE_DOCS') return 'multiple-documents'
   return 'invalid-yaml'

@@ -110,7 +110,7 @@ export const requireQuorumWithoutMember = async (
     await waitForJoiningMembers(access, machine)
   }
 
-  let lastCounts: Record<string, number> = {}
+  let lastCounts = { healthy: 0, members: machines.length, quorum: quorumSize(machines.length) }
 
   const isSafeToStop = async (): Promise<true | undefined> => {
     const list = await readMemberList(access)

@@ -1,4 +1,5 @@
-import { type Problem, problemError } from '../model/problem.js'
+import { problemError } from '../model/problem.js'
+import type { ProblemData } from '../model/problem-data.js'
 import { guestScript } from './guest-script.js'
 import type { Machine } from './machine.js'
 
@@ -40,7 +41,7 @@ const mib = 1024 ** 2
 export const findSpaceShortages = (
   spaces: readonly DiskSpace[],
   needs: Readonly<Record<string, SpaceRequirement>>,
-): Problem['data'][] => {
+): ProblemData<'machine-disk-too-small', 'machine'>[] => {
   const directories = Object.entries(needs).map(([directory, need]) => ({
     need,
     space: spaces.find((space) => space.folder === directory) ?? {
@@ -51,7 +52,7 @@ export const findSpaceShortages = (
     },
   }))
 
-  const shortages: Problem['data'][] = []
+  const shortages: ProblemData<'machine-disk-too-small', 'machine'>[] = []
   for (const disk of new Set(directories.map(({ space }) => space.disk))) {
     const onDisk = directories.filter(({ space }) => space.disk === disk)
     const dataBytes = onDisk.reduce((sum, { need }) => sum + need.bytes, 0)

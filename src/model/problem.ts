@@ -1,4 +1,5 @@
 import { type ProblemName, problemCodes } from './problem-codes.js'
+import type { ProblemData, ProblemNameWith } from './problem-data.js'
 
 /** Position of a problem in the user's file. Line and column count from 1. */
 export interface Position {
@@ -28,6 +29,9 @@ export interface Problem {
   diagnosis?: Diagnosis
 }
 
+/** Any string. Because it includes a literal, `satisfies` keeps the literal type of a text. */
+type Template = '' | (string & {})
+
 /**
  * Texts of a problem. `explain` is the page that `quorate explain CODE` prints: cause, diagnosis,
  * solution.
@@ -35,9 +39,9 @@ export interface Problem {
 export interface CodeEntry {
   title: string
   /** Sentence with {placeholders}. */
-  message: string
+  message: Template
   /** The hint: what to do or type next, with {placeholders}. */
-  remedy: string
+  remedy: Template
   explain: string
   /** Exit status of the command if this problem ends it. */
   exit: 1 | 2 | 4 | 5
@@ -75,10 +79,33 @@ export class ProblemError extends Error {
   }
 }
 
-export const problem = (
+/**
+ * Creates something from the name of a problem and a value for each of its placeholders. The
+ * context can supply {machine}.
+ */
+interface ProblemFactory<Context, Result> {
+  (name: ProblemNameWith<never>): Result
+  <Name extends ProblemName>(
+    name: Name,
+    data: ProblemData<Name, 'machine'>,
+    context: Context & { machine: string },
+  ): Result
+  <Name extends ProblemName>(name: Name, data: ProblemData<Name>, context?: Context): Result
+}
+
+interface Location {
+  at?: Position
+  machine?: string
+}
+
+type ProblemContext = Location & { severity?: Problem['severity'] }
+type ErrorContext = Location & { cause?: unknown }
+
+/** Only for a function whose own signature requires the placeholders. Otherwise use `problem`. */
+export const buildUncheckedProblem = (
   name: ProblemName,
   data: Problem['data'] = {},
-  context: { at?: Position; machine?: string; severity?: Problem['severity'] } = {},
+  context: ProblemContext = {},
 ): Problem => ({
   code: problemCodes[name],
   severity: context.severity ?? 'error',
@@ -87,11 +114,13 @@ export const problem = (
   ...(context.machine ? { machine: context.machine } : {}),
 })
 
-export const problemError = (
+export const problem: ProblemFactory<ProblemContext, Problem> = buildUncheckedProblem
+
+export const problemError: ProblemFactory<ErrorContext, ProblemError> = (
   name: ProblemName,
   data: Problem['data'] = {},
-  context: { at?: Position; machine?: string; cause?: unknown } = {},
-): ProblemError => new ProblemError(problem(name, data, context), { cause: context.cause })
+  context: ErrorContext = {},
+) => new ProblemError(buildUncheckedProblem(name, data, context), { cause: context.cause })
 
 /** Throws one problem as a ProblemError, and several as an AggregateError of them. */
 export const throwIfProblems = (problems: readonly Problem[]): void => {

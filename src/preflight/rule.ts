@@ -1,6 +1,7 @@
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import { type Problem, problem } from '../model/problem.js'
+import { buildUncheckedProblem, type Problem } from '../model/problem.js'
 import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemData, ProblemNameWith } from '../model/problem-data.js'
 import type { HostFacts } from './facts.js'
 
 /** A host and its planned role. */
@@ -14,16 +15,25 @@ export interface PreflightInput {
 /** Returns errors, which prevent the installation, and warnings. */
 export type Rule = (subject: PreflightInput) => Problem[]
 
-type Data = Problem['data']
+type Subject = Pick<PreflightInput, 'machine'>
 
-export const error = (
-  { machine }: Pick<PreflightInput, 'machine'>,
-  name: ProblemName,
-  data: Data = {},
-): Problem => problem(name, data, { machine: machine.name })
+interface HostProblemFactory {
+  (subject: Subject, name: ProblemNameWith<'machine'>): Problem
+  <Name extends ProblemName>(
+    subject: Subject,
+    name: Name,
+    data: ProblemData<Name, 'machine'>,
+  ): Problem
+}
 
-export const warning = (
-  { machine }: Pick<PreflightInput, 'machine'>,
+export const error: HostProblemFactory = (
+  { machine }: Subject,
   name: ProblemName,
-  data: Data = {},
-): Problem => problem(name, data, { machine: machine.name, severity: 'warning' })
+  data: Problem['data'] = {},
+): Problem => buildUncheckedProblem(name, data, { machine: machine.name })
+
+export const warning: HostProblemFactory = (
+  { machine }: Subject,
+  name: ProblemName,
+  data: Problem['data'] = {},
+): Problem => buildUncheckedProblem(name, data, { machine: machine.name, severity: 'warning' })

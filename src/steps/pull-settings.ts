@@ -23,7 +23,10 @@ const warnedFields = new WeakMap<StepContext, Set<string>>()
 const warnOnce = (ctx: StepContext, { data }: Problem): void => {
   const fields = warnedFields.get(ctx) ?? new Set()
   if (!fields.has(String(data.field))) {
-    ctx.emit({ type: 'warned', problem: problem('password-kept', data, { severity: 'warning' }) })
+    const { field = 'a password', source = 'its source', reason = 'unknown' } = data
+    const warningData = { ...data, field, source, reason }
+    const warning = problem('password-kept', warningData, { severity: 'warning' })
+    ctx.emit({ type: 'warned', problem: warning })
   }
   warnedFields.set(ctx, fields.add(String(data.field)))
 }

@@ -6,6 +6,8 @@ import { fallBackTo } from '../base/trace.js'
 import { TransportError } from '../client/transport.js'
 import { quorumSize } from '../model/cluster.js'
 import { ProblemError, problem } from '../model/problem.js'
+import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemData } from '../model/problem-data.js'
 import type { StepContext } from './context.js'
 import type { StepStatus, StepWork } from './step.js'
 
@@ -32,9 +34,9 @@ export const compareEtcdVersions = (a: string, b: string): number => {
 const isUnreachable = (error: unknown): boolean =>
   error instanceof TransportError && (error.phase === 'dial' || error.timedOut)
 
-const block = (...problemArguments: Parameters<typeof problem>): StepStatus => ({
+const block = <Name extends ProblemName>(name: Name, data: ProblemData<Name>): StepStatus => ({
   state: 'blocked',
-  problem: problem(...problemArguments),
+  problem: problem(name, data),
 })
 
 const blockWithoutQuorum = (endpoint: string, reason: string, members: number): StepStatus =>

@@ -151,13 +151,12 @@ const findFirstError = (
     if (!issue) continue
 
     const field = issue.path as FieldPath
-    const { line = 1, column = 1 } =
-      createLocator(doc, lines, path)(errorAt('invalid-flag-file', field)).at ?? {}
-    return {
-      line,
-      column,
-      reason: [formatConfigPath(field), issue.message].filter(Boolean).join(': '),
-    }
+    const reason = [formatConfigPath(field), issue.message].filter(Boolean).join(': ')
+    const atStart = { line: 1, column: 1 }
+    const finding = errorAt('invalid-flag-file', field, { path, ...atStart, reason })
+
+    const { line, column } = createLocator(doc, lines, path)(finding).at ?? atStart
+    return { line, column, reason }
   }
 
   return undefined

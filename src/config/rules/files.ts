@@ -122,6 +122,7 @@ export const validateManifestFile = (field: FieldPath, path: string): Finding[] 
       expected: 'the path of a YAML or JSON file with objects',
       found: actual,
       about,
+      hint: about,
     }),
   ]
 

@@ -10,7 +10,7 @@ import {
   quorumSize,
   workers,
 } from '../../model/cluster.js'
-import type { ProblemName } from '../../model/problem-codes.js'
+import type { ProblemNameWith } from '../../model/problem-data.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
 import { type Finding, warningAt } from '../finding.js'
 import { joinNames, machinePath, type Rule } from './rule.js'
@@ -111,7 +111,7 @@ const findQuorumCriticalZones = (
   cluster: Cluster,
   voters: readonly MachineSpec[],
   quorum: number,
-  name: ProblemName,
+  name: ProblemNameWith<'count' | 'all' | 'zone' | 'left' | 'quorum' | 'how'>,
   roleName: string,
 ): Finding[] => {
   const zones = listZones(voters)

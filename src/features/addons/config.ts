@@ -93,6 +93,8 @@ const leadsIntoList = (values: unknown, [key, ...rest]: readonly string[]): bool
   key !== undefined &&
   (Array.isArray(values) || (isMapping(values) && leadsIntoList(values[key], rest)))
 
+const secretKeyHint = 'for an item of a list or a name with a dot, use a file in valuesFiles'
+
 /**
  * Accepts only dotted names as keys of `secretValues`, not the rest of the `helm --set` syntax. A
  * chart would ignore such a key as an unknown value, and use its default password.
@@ -105,7 +107,8 @@ const validateSecretKeys = (field: FieldPath, { values, secretValues = {} }: Cha
         field: `a key of ${formatConfigPath(field)}`,
         expected: 'names joined by dots',
         found: name,
-        about: 'for an item of a list or a name with a dot, use a file in valuesFiles',
+        about: secretKeyHint,
+        hint: secretKeyHint,
       }),
     )
 

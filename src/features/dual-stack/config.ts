@@ -212,6 +212,7 @@ export const validateIpv6Change = (applied: Cluster, desired: Cluster): Problem[
             field: formatConfigPath(field),
             was: previous,
             now: next,
+            reason: 'nodes, pods and Services keep their addresses',
           }),
         ]
 

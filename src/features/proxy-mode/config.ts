@@ -27,6 +27,7 @@ export const validateProxyModeChange = (applied: Cluster, desired: Cluster): Pro
       field: 'spec.kubeProxy.config.mode',
       was: previous,
       now: next,
+      reason: 'only a change to nftables keeps the Services working',
     }),
   ]
 }

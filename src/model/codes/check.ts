@@ -1,12 +1,16 @@
 import type { CodeEntries, CodeEntry } from '../problem.js'
 
 /** Builds the texts of the problem that a failed check reports. */
-export const defineCheckProblem = (
-  title: string,
-  remedy: string,
+export const defineCheckProblem = <
+  Title extends string,
+  Remedy extends string,
+  Message extends string = `${Title}: {evidence}`,
+>(
+  title: Title,
+  remedy: Remedy,
   explain: string,
-  message = `${title}: {evidence}`,
-): CodeEntry => ({
+  message = `${title}: {evidence}` as Message,
+): Omit<CodeEntry, 'message' | 'remedy'> & { message: NoInfer<Message>; remedy: Remedy } => ({
   title,
   message,
   remedy,

@@ -8,7 +8,7 @@ import { toMachineName } from '../../model/host-names.js'
 import type { FileSpec } from '../../model/managed-file.js'
 import type { Edit } from '../../model/plan.js'
 import { problem, problemError } from '../../model/problem.js'
-import type { ProblemName } from '../../model/problem-codes.js'
+import type { ProblemNameWith } from '../../model/problem-data.js'
 import type { StepContext } from '../context.js'
 import type { Comparison } from './compare.js'
 import { formatObjectName, formatObjectYaml, getObjectKey } from './object-record.js'
@@ -39,7 +39,7 @@ export const requireOverwrite = (
 
 const warnSetAside = (
   ctx: StepContext,
-  problemName: ProblemName,
+  problemName: ProblemNameWith<'of' | 'folder' | 'machine'>,
   names: readonly string[],
   machine: string,
   directory: string,

@@ -5,6 +5,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../../src/config/load.js'
 import { readChartInput } from '../../../src/features/addons/steps/chart-input.js'
+import { getProblemTexts } from '../../../src/model/codes.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-addons-'))
@@ -104,6 +105,7 @@ describe('add-ons in the cluster file', () => {
       expect(problems).toMatchObject([
         { severity: 'error', data: { found: name, about: expect.stringContaining('valuesFiles') } },
       ])
+      expect(getProblemTexts(problems[0]).remedy).toMatch(/use a file in valuesFiles$/)
     },
   )
 
