@@ -11,7 +11,12 @@ import { pacemakerHasEndpoint } from '../doctor/pacemaker/hosts.js'
 import { createHostDialer } from '../machine/dial.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { getProblemTexts } from '../model/codes.js'
-import { type Discovery, hasAddress, type UnreachedHost } from '../model/discovery.js'
+import {
+  type Discovery,
+  hasAddress,
+  type UnreachedHost,
+  unexaminedParts,
+} from '../model/discovery.js'
 import { ProblemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { findHostCandidates, guessEndpointHolder, type HostCandidate } from './candidates.js'
@@ -212,7 +217,7 @@ class ClusterSearch {
 
     return [
       {
-        what: 'other load balancers',
+        what: unexaminedParts.otherBalancers,
         reason: `keepalived uses multicast, so its file does not list them; ${hint}`,
       },
     ]

@@ -14,6 +14,7 @@ import {
   findHostFileText,
   findRunningProcess,
   hasAddress,
+  unexaminedParts,
 } from '../model/discovery.js'
 import { observeEtcd } from '../observe/etcd-facts.js'
 import { discoverApi } from './api.js'
@@ -86,7 +87,7 @@ export const queryApi = async ({
 
   const reason =
     failures.length > 0 ? describeError(failures[0]) : 'no host has a kubeconfig that leads to it'
-  return { unexamined: [{ what: 'the API', reason }], rank: Number.POSITIVE_INFINITY }
+  return { unexamined: [{ what: unexaminedParts.api, reason }], rank: Number.POSITIVE_INFINITY }
 }
 
 /** Gets the member list from the API server's `--etcd-servers`, then each member's status. */
@@ -169,5 +170,5 @@ export const queryEtcd = async (
       ? describeError(failures[0])
       : 'no host has an API server, whose credentials quorate uses'
 
-  return { unexamined: [{ what: 'the members of etcd', reason }] }
+  return { unexamined: [{ what: unexaminedParts.etcd, reason }] }
 }

@@ -249,3 +249,16 @@ export const hasAddress = ({ live }: DiscoveredHost, address: string): boolean =
   Object.values(live?.addresses ?? {}).some((cidrs) =>
     cidrs.some((cidr) => cidr.split('/')[0] === address),
   )
+
+/** The values of `unexamined[].what` that code looks for. Stored discoveries have them too. */
+export const unexaminedParts = {
+  api: 'the API',
+  etcd: 'the members of etcd',
+  otherBalancers: 'other load balancers',
+} as const
+
+/** Why a part or an API resource was not read. Resources with the same reason share an entry. */
+export const findSkipReason = (
+  { unexamined }: Pick<Discovery, 'unexamined'>,
+  part: string,
+): string => unexamined.find(({ what }) => what.split(', ').includes(part))?.reason ?? 'unknown'

@@ -1,6 +1,7 @@
 // Doctor rules for a load balancer without a standby, and for too few control planes.
 
 import { memoizeWeakly } from '../../base/memoize.js'
+import { unexaminedParts } from '../../model/discovery.js'
 import { isDeployed, type Rule, type Site } from '../analyzer.js'
 import type { Mistake } from '../finding.js'
 import { locateSetting } from '../formats/setting.js'
@@ -112,7 +113,7 @@ const oneBalancer: Rule = {
     const { unreached = [], unexamined } = site.discovery
     const mayHaveMore =
       unreached.some(({ roles }) => roles.includes('balancer')) ||
-      unexamined.some(({ what }) => what === 'other load balancers')
+      unexamined.some(({ what }) => what === unexaminedParts.otherBalancers)
     if (hosts.length < 2 || mayHaveMore) return
 
     for (const { name, instance, peers } of listApiBalancers(site)) {

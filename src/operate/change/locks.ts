@@ -26,13 +26,12 @@ export interface ClusterToLock {
 
 interface LocalLockOptions extends Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'> {
   skipsJournal?: boolean | undefined
+  /**
+   * The command may run on an observed cluster (one that quorate does not manage), because it
+   * leaves it as it was or takes it over.
+   */
+  allowsObserved?: boolean
 }
-
-/**
- * These commands may run on an observed cluster (one that quorate does not manage), because they
- * leave it as it was or take it over.
- */
-const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
 
 /**
  * Runs `work` while holding the local lock of each cluster, and writes its events to the journal of
@@ -43,7 +42,7 @@ const commandsAllowedOnObserved = /^(adopt|backup|drill|heal)\b/
 export const withLocalLocks = async <T>(
   commandName: string,
   clusters: readonly [ClusterToLock, ...ClusterToLock[]],
-  { emit, listen, dryRun, skipsJournal }: LocalLockOptions,
+  { emit, listen, dryRun, skipsJournal, allowsObserved }: LocalLockOptions,
   work: () => Promise<T>,
   getOutcome: (result: T) => ChangeOutcome,
 ): Promise<T> => {
@@ -64,7 +63,7 @@ export const withLocalLocks = async <T>(
     }
 
     const [{ cluster, state, stateName = cluster.name }] = clusters
-    if (!commandsAllowedOnObserved.test(commandName)) {
+    if (!allowsObserved) {
       await requireNotObserved(getStateDir(cluster.name, state.providerName))
     }
 
@@ -220,7 +219,12 @@ export const withLocks = <Result, Options extends ChangeOptions>(
   return withLocalLocks(
     commandName,
     listClustersToLock(intent, target),
-    { emit: options.emit, listen: options.listen, skipsJournal: options.dryRun },
+    {
+      emit: options.emit,
+      listen: options.listen,
+      skipsJournal: options.dryRun,
+      allowsObserved: isDrill,
+    },
     lockHostsAndRun,
     getOutcome,
   )

@@ -181,7 +181,8 @@ export const adoptFrom = async (
     return { cluster: adoptedCluster, file, by, at, generation }
   }
 
-  return withLocalLocks('adopt', [{ cluster, state }], options, importState, () => ({
+  const lockOptions = { ...options, allowsObserved: true }
+  return withLocalLocks('adopt', [{ cluster, state }], lockOptions, importState, () => ({
     ok: true,
     changed: 0,
   }))

@@ -158,7 +158,8 @@ export const drillKubeconfig = (
 
     const record = (): Promise<Drilled> => preparedRun.record(environment, signal)
     const lockTarget = { ...target, cluster: environment.cluster }
-    const result = await withLocalLocks('drill', [lockTarget], request, record, getDrillOutcome)
+    const lockOptions = { ...request, allowsObserved: true }
+    const result = await withLocalLocks('drill', [lockTarget], lockOptions, record, getDrillOutcome)
 
     return result.problem
       ? { ...result, problem: withKubeconfigHint(result.problem, source) }

@@ -68,7 +68,8 @@ export const runHeal = async (
   cleanUp: () => Promise<UndoneFault[]>,
 ): Promise<UndoneFault[]> => {
   if (!options.dryRun) {
-    return withLocalLocks('heal', clusters, options, cleanUp, (faults) => ({
+    const lockOptions = { ...options, allowsObserved: true }
+    return withLocalLocks('heal', clusters, lockOptions, cleanUp, (faults) => ({
       ok: true,
       changed: faults.length,
     }))

@@ -166,13 +166,14 @@ const reconcileNodes = async (
  * `changeList` too, which must then stop before it writes the list.
  */
 const changeImages = async (
-  commandName: string,
+  action: 'load' | 'remove',
   target: Target,
   options: ChangeOptions,
   changeList: (runningTarget: Target | undefined, options: ChangeOptions) => Promise<LoadedImage[]>,
 ): Promise<ImageChange> => {
   const runningTarget = await findBuiltTarget(target)
-  const isRemoval = commandName === 'image remove'
+  const commandName = `image ${action}`
+  const isRemoval = action === 'remove'
 
   const work = async (lockedOptions: ChangeOptions): Promise<ImageChange> => {
     const images = (await changeList(runningTarget, lockedOptions)).map(withoutParts)
@@ -352,7 +353,7 @@ export const loadImages = async (
   // does not create the latter. A dry run moves nothing there, so it can use another disk.
   const scratchRoot = options.dryRun ? imageCacheDirectory() : join(getStateRoot(), 'loading')
 
-  return changeImages('image load', target, options, (_, { emit, signal }) =>
+  return changeImages('load', target, options, (_, { emit, signal }) =>
     withScratchDirectory(scratchRoot, async (scratchDir) => {
       // Throws for a damaged list before the sources are read.
       await readLoadedImages(directory)
@@ -382,7 +383,7 @@ export const removeImages = async (
   }
 
   const directory = target.state.images
-  return changeImages('image remove', target, options, async (runningTarget, lockedOptions) => {
+  return changeImages('remove', target, options, async (runningTarget, lockedOptions) => {
     const { images, removed } = await readLoadedImages(directory)
     const unknownName = names.find(
       (name) => !removed.includes(name) && !images.some((image) => image.name === name),

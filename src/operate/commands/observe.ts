@@ -20,7 +20,13 @@ import { getDiscoveredClusterName } from '../../discover/machines.js'
 import { buildObservedCluster } from '../../discover/observed-cluster.js'
 import type { DiscoveryAccess } from '../../discover/servers.js'
 import type { Cluster } from '../../model/cluster.js'
-import { type Discovery, findConfiguredProcess, findHostFileText } from '../../model/discovery.js'
+import {
+  type Discovery,
+  findConfiguredProcess,
+  findHostFileText,
+  findSkipReason,
+  unexaminedParts,
+} from '../../model/discovery.js'
 import type { Observation } from '../../model/observation.js'
 import { problem, problemError } from '../../model/problem.js'
 import { renderKubeconfig } from '../../pki/kubeconfig.js'
@@ -71,8 +77,6 @@ const readAdminCredentials = async (
   host: string,
 ): Promise<Credentials> => {
   const refusal = (reason: string) => problemError('cluster-not-observable', { host, reason })
-  const findSkipReason = (subject: string): string =>
-    discovery.unexamined.find((entry) => entry.what.includes(subject))?.reason ?? 'unknown'
 
   const managedHost = hosts.find(({ live }) => live.managed)
   if (managedHost) {
@@ -112,10 +116,12 @@ const readAdminCredentials = async (
 
   if (!discovery.api?.nodes) {
     throw refusal(
-      `its nodes cannot be listed: ${findSkipReason(discovery.api ? 'nodes' : 'the API')}`,
+      `its nodes cannot be listed: ${findSkipReason(discovery, discovery.api ? 'nodes' : unexaminedParts.api)}`,
     )
   }
-  if (!discovery.etcd) throw refusal(`its etcd does not respond: ${findSkipReason('etcd')}`)
+  if (!discovery.etcd) {
+    throw refusal(`its etcd does not respond: ${findSkipReason(discovery, unexaminedParts.etcd)}`)
+  }
 
   const version = discovery.api.version?.replace(/[-+].*/, '') ?? ''
   if (compareVersions(version, minKubernetesVersion) < 0) {
@@ -261,7 +267,8 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
     return { cluster, kubeconfig: state.kubeconfig, unexamined }
   }
 
-  return withLocalLocks('adopt', [{ cluster, state }], request, store, () => ({ changed: 0 }))
+  const lockOptions = { ...request, allowsObserved: true }
+  return withLocalLocks('adopt', [{ cluster, state }], lockOptions, store, () => ({ changed: 0 }))
 }
 
 /**
@@ -323,7 +330,8 @@ export const forget = async (
     return { forgotten: name }
   }
 
-  return withLocalLocks('adopt', [{ cluster: { name }, state }], options, remove, () => ({
+  const lockOptions = { ...options, allowsObserved: true }
+  return withLocalLocks('adopt', [{ cluster: { name }, state }], lockOptions, remove, () => ({
     changed: 0,
   }))
 }

@@ -38,11 +38,11 @@ it('an observed cluster is found by its name, with its credentials and without C
 
 it('refuses changes, and names the command that takes it over', async () => {
   const work = vi.fn(async () => {})
-  const runWithLocks = (commandName: string) =>
+  const runWithLocks = (commandName: string, lockOptions = {}) =>
     withLocalLocks(
       commandName,
       [{ cluster, state: { providerName: 'hosts' } }],
-      options,
+      { ...options, ...lockOptions },
       work,
       () => ({
         changed: 0,
@@ -56,6 +56,7 @@ it('refuses changes, and names the command that takes it over', async () => {
     () => prepareRemove('shop', ['w-1']),
     () => prepareMove('shop', 'w-1', '10.0.0.9'),
     () => runWithLocks('etcd defrag'),
+    () => runWithLocks('backup prune'),
   ]) {
     await expect(command()).rejects.toMatchObject({
       problem: { code: 'Q8301', data: { host: 'admin@cp-1' } },
@@ -64,7 +65,7 @@ it('refuses changes, and names the command that takes it over', async () => {
 
   expect(work).not.toHaveBeenCalled()
 
-  await runWithLocks('drill')
+  await runWithLocks('any name', { allowsObserved: true })
   expect(work).toHaveBeenCalled()
 })
 

@@ -311,7 +311,8 @@ export const takeOverDiscovered = async (
     }
   }
 
-  return withLocalLocks('adopt', [{ cluster: { name }, state }], request, adopt, () => ({
+  const lockOptions = { ...request, allowsObserved: true }
+  return withLocalLocks('adopt', [{ cluster: { name }, state }], lockOptions, adopt, () => ({
     ok: true,
     changed: 0,
   }))
