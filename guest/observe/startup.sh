@@ -3,7 +3,8 @@
 # files say. Runs over SSH and changes nothing.
 # Prints `boot TEXT` and `stale TEXT` for each finding, `process BASE64` with the arguments of each
 # control plane component, `renewing` while the machine renews its certificates, `image NAME` for
-# each image, and `end`.
+# each image, and `end`. A finding about a unit or a missing file is followed by `not-enabled UNIT`
+# or `missing PATH`.
 #   enabled  units that must start at boot
 #   wanted   units that those start
 #   files    files that must exist
@@ -14,6 +15,7 @@
 PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
 exec 2>/dev/null
 has_service() { case " $enabled $wanted " in *" $1.service "*) ;; *) return 1 ;; esac; }
+report_unit() { echo "boot $unit is $1"; echo "not-enabled $unit"; }
 
 # shellcheck disable=SC2086 # lists
 if ! states=$(systemctl is-enabled $enabled $wanted) ||
@@ -21,10 +23,10 @@ if ! states=$(systemctl is-enabled $enabled $wanted) ||
   for unit in $enabled $wanted; do
     state=$(systemctl is-enabled "$unit")
     case $state in
-      masked*) echo "boot $unit is masked" ;;
-      '' | not-found) echo "boot $unit is missing" ;;
+      masked*) report_unit masked ;;
+      '' | not-found) report_unit missing ;;
       disabled | enabled-runtime)
-        case " $enabled " in *" $unit "*) echo "boot $unit is disabled" ;; esac
+        case " $enabled " in *" $unit "*) report_unit disabled ;; esac
         ;;
     esac
   done
@@ -35,7 +37,9 @@ keys=$(
   sed 's/#.*//' $readers < /dev/null |
     grep -oE '/etc/kubernetes/pki/[[:alnum:]_./-]+\.(crt|key|pub)\b'
 )
-for file in $files $keys; do [ -s "$file" ] || echo "boot $file is missing or empty"; done
+for file in $files $keys; do
+  [ -s "$file" ] || { echo "boot $file is missing or empty"; echo "missing $file"; }
+done
 
 # validate PROGRAM ARGUMENT...
 validate() {

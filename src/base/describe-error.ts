@@ -1,5 +1,7 @@
+export const connectionRefused = 'connection refused'
+
 const networkErrorMessages: readonly (readonly [RegExp, string])[] = [
-  [/ECONNREFUSED/, 'connection refused'],
+  [/ECONNREFUSED/, connectionRefused],
   [/ECONNRESET|EPIPE|socket disconnected before secure TLS/, 'connection reset'],
   [/EHOSTUNREACH|ENETUNREACH/, 'no route to host'],
   [/ETIMEDOUT/, 'no answer from the host'],
@@ -10,6 +12,13 @@ const getRawMessage = (error: unknown): string => {
   if ('summary' in error && typeof error.summary === 'string') return error.summary
   return error.message || (error as NodeJS.ErrnoException).code || error.name
 }
+
+/**
+ * Whether nothing listens on the port. Node's code survives only in the message of a wrapped error,
+ * and the relay of a lab reports the failure in words.
+ */
+export const isConnectionRefused = (error: unknown): boolean =>
+  /ECONNREFUSED|^connection refused$/.test(getRawMessage(error))
 
 /**
  * Short text for any thrown value, for `reason` fields and for evidence. Errors with a technical

@@ -2,7 +2,7 @@
 // reads two sets of facts, `Observed` and `Live`, which src/observe collects in named groups
 // (`Part`). A "wait" is a call of `waitForChecks`, which polls checks during a change.
 
-import { describeError } from '../base/describe-error.js'
+import { connectionRefused, describeError } from '../base/describe-error.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Condition, hasLogin, withLogins } from '../model/condition.js'
@@ -13,6 +13,7 @@ import type { Placeholder, ProblemData, ProblemNameWith } from '../model/problem
 import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
 import { listFencedWorkers } from './fenced.js'
+import { withOwnRepair } from './own-repair.js'
 
 interface FailureDetails {
   /** The machine to investigate first. */
@@ -21,6 +22,8 @@ interface FailureDetails {
   machines?: readonly string[]
   severity?: Problem['severity']
   data?: Problem['data']
+  /** The hint repairs the cause, such as a second manifest of a pod, so it needs no diagnosis. */
+  hasOwnRepair?: boolean
 }
 
 /** The placeholders that `defineCheck` fills in for every failure. */
@@ -145,12 +148,14 @@ const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): Che
   const problemData = { ...identity, evidence, ...location, ...data }
   const problemOptions = severity ? { ...location, severity } : location
 
-  return {
+  const failure = {
     ...result,
     problem: buildUncheckedProblem(problemName, problemData, problemOptions),
     ...location,
     ...(machines.length > 0 ? { machines: [...machines] } : {}),
   }
+
+  return evaluation.hasOwnRepair ? withOwnRepair(failure) : failure
 }
 
 /** The parts that contain facts about workers. */
@@ -303,7 +308,7 @@ export const findingUnknown = (name: string, text = 'not checked'): Finding<neve
  * listens on the port; any other reason is reported as "not ready".
  */
 export const describeNotReady = (component: string, reason: string): string =>
-  `${component} is not ${reason === 'connection refused' ? 'running' : 'ready'} (${reason})`
+  `${component} is not ${reason === connectionRefused ? 'running' : 'ready'} (${reason})`
 
 const maxShownFindings = 4
 

@@ -4,7 +4,7 @@
 import { formatSshHint } from '../machine/ssh-hint.js'
 import type { Cluster } from '../model/cluster.js'
 import { formatHint } from '../model/hint-context.js'
-import type { Live } from '../observe/live.js'
+import type { Live, StartupFacts } from '../observe/live.js'
 import {
   type Check,
   defineCheck,
@@ -18,13 +18,12 @@ import {
 } from './check.js'
 import { needsManagedFiles } from './requirements.js'
 
-const inspectMachines = (
-  cluster: Cluster,
-  { startup = [] }: Live,
-  kind: 'boot' | 'stale',
-): Finding[] =>
+const findFacts = ({ startup = [] }: Live, name: string | undefined): StartupFacts | undefined =>
+  startup.find(({ machine }) => machine === name)
+
+const inspectMachines = (cluster: Cluster, live: Live, kind: 'boot' | 'stale'): Finding[] =>
   cluster.machines.map(({ name }) => {
-    const facts = startup.find(({ machine }) => machine === name)
+    const facts = findFacts(live, name)
     const failures = facts?.[kind]
     if (!failures) return findingUnknown(name, facts?.error)
     return failures.length > 0 ? findingFailed(name, failures.join(', ')) : findingOk(name)
@@ -39,18 +38,10 @@ const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined 
   return `no graceful node shutdown on ${formatNameList(names)}, so a reboot fails requests to its pods: ${hint}`
 }
 
-/** The findings about units, images and files that quorate has installed. */
-const restorable = [
-  /service is (disabled|masked|missing)/,
-  /the image .* is missing|\/opt\/cni\/bin lacks/,
-  /(\/usr\/local\/bin\/\S+|\.yaml|\.conf) is missing(?!, without)/,
-  /\/pki\/(etcd\/|apiserver|front-proxy|kubelet|ca\.|sa\.)\S* is missing/,
-]
-
-const withBootHint = (finding: Finding): Finding<{ next: string }> => {
+const withBootHint = (live: Live, finding: Finding): Finding<{ next: string }> => {
   if (finding.state !== 'failed') return finding
 
-  const next = restorable.some((pattern) => pattern.test(finding.text))
+  const next = findFacts(live, finding.name)?.lacksInstalledPart
     ? formatHint('{apply}')
     : `correct that on ${finding.name}; quorate plan shows edits of quorate's files`
   return { ...finding, data: { next } }
@@ -63,7 +54,9 @@ const startupCheck = defineCheck({
   isAdvisory: true,
   requires: [needsManagedFiles],
   evaluate: (cluster, _observed, live) => {
-    const findings = inspectMachines(cluster, live, 'boot').map(withBootHint)
+    const findings = inspectMachines(cluster, live, 'boot').map((finding) =>
+      withBootHint(live, finding),
+    )
     const evidence = `on ${findings.length} machines`
     const evaluation = evaluateFindings(findings, 'machine-would-not-start', evidence)
 
@@ -71,21 +64,11 @@ const startupCheck = defineCheck({
   },
 })
 
-const adviseOnStale = ({ name, text }: Finding): string =>
-  /binary that was replaced|is not running/.test(text)
-    ? formatHint('{apply}')
-    : `undo the edit (quorate plan shows it), or restart the component on ${name}`
+const adviseOnStale = (cluster: Cluster, name: string, facts?: StartupFacts): string => {
+  if (facts?.manifestRepair) return formatSshHint(cluster, name, facts.manifestRepair)
+  if (facts?.hasStoppedPod) return formatHint('{apply}')
 
-const withHint = (
-  cluster: Cluster,
-  { startup = [] }: Live,
-  finding: Finding,
-): Finding<{ next: string }> => {
-  if (finding.state !== 'failed') return finding
-
-  const repair = startup.find(({ machine }) => machine === finding.name)?.manifestRepair
-  const next = repair ? formatSshHint(cluster, finding.name, repair) : adviseOnStale(finding)
-  return { ...finding, data: { next } }
+  return `undo the edit (quorate plan shows it), or restart the component on ${name}`
 }
 
 const upToDateCheck = defineCheck({
@@ -96,18 +79,28 @@ const upToDateCheck = defineCheck({
   requires: [needsManagedFiles],
   evaluate: (cluster, observed, live) => {
     const findings = inspectMachines(cluster, live, 'stale').map((finding) => {
+      if (finding.state === 'failed') {
+        const next = adviseOnStale(cluster, finding.name, findFacts(live, finding.name))
+        return { ...finding, data: { next } }
+      }
+
       const facts = observed.machines.find(({ machine }) => machine === finding.name)
       const outdatedUnit = facts?.outdated?.[0]
       if (finding.state !== 'ok' || !outdatedUnit) return finding
 
-      return findingFailed(finding.name, `${outdatedUnit} runs a binary that was replaced`)
+      const text = `${outdatedUnit} runs a binary that was replaced`
+      return findingFailed(finding.name, text, { data: { next: formatHint('{apply}') } })
     })
 
-    return evaluateFindings(
-      findings.map((finding) => withHint(cluster, live, finding)),
+    const evaluation = evaluateFindings(
+      findings,
       'program-differs-from-files',
       `on ${findings.length} machines`,
     )
+
+    const hasOwnRepair =
+      evaluation.verdict === 'False' && findFacts(live, evaluation.machine)?.manifestRepair
+    return hasOwnRepair ? { ...evaluation, hasOwnRepair: true } : evaluation
   },
 })
 

@@ -1,6 +1,6 @@
 // Protects the quorum and avoids an election before an etcd member is stopped or restarted.
 
-import { describeError } from '../base/describe-error.js'
+import { isConnectionRefused } from '../base/describe-error.js'
 import { until } from '../base/until.js'
 import { etcdMachines, getTopology, quorumSize } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
@@ -67,8 +67,9 @@ const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
 /** A member that is only slow or cut off may still vote, so only a closed port counts. */
 const isMemberStopped = async ({ etcd }: EtcdAccess, machine: string): Promise<boolean> => {
   const client = etcd.find((member) => member.machine === machine)?.client
-  const failure = await client?.status({ deadlineMs: 2000 }).then(() => undefined, describeError)
-  return failure === 'connection refused'
+  if (!client) return false
+
+  return client.status({ deadlineMs: 2000 }).then(() => false, isConnectionRefused)
 }
 
 /** Waits until every etcd machine in the cluster file has a voting member. */

@@ -58,6 +58,10 @@ export interface StartupFacts {
   boot?: string[]
   /** Components whose running state differs from their files on disk. */
   stale?: string[]
+  /** A finding in `boot` is about a unit, an image or a file that `apply` installs again. */
+  lacksInstalledPart?: true
+  /** A finding in `stale` is a static pod that does not run at all. */
+  hasStoppedPod?: true
   /** The shell script that removes its stray manifests, if it has any. */
   manifestRepair?: string
   /** A shutdown would not wait for its pods. */

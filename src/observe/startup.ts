@@ -174,14 +174,18 @@ const getValues = (lines: readonly string[], tag: string): string[] =>
 const isInvalidKubeletConfig = (base64: string): boolean =>
   base64 !== '' && parseEncodedYaml<{ kind?: string }>(base64)?.kind !== 'KubeletConfiguration'
 
-/**
- * Compares the static pod manifests with the running processes. `boot` and `stale` are as in
- * `StartupFacts`, and `images` are those that the pods need.
- */
-const inspectStaticPods = (
-  machine: MachineSpec,
-  lines: readonly string[],
-): { boot: string[]; stale: string[]; images: string[] } => {
+/** `boot`, `stale` and `hasStoppedPod` are as in `StartupFacts`. */
+interface StaticPodFacts {
+  boot: string[]
+  stale: string[]
+  /** The images that the pods need. */
+  images: string[]
+  lacksManifest: boolean
+  hasStoppedPod: boolean
+}
+
+/** Compares the static pod manifests with the running processes. */
+const inspectStaticPods = (machine: MachineSpec, lines: readonly string[]): StaticPodFacts => {
   const processes = getValues(lines, 'process').map((line) =>
     decodeBase64(line).split('\0').slice(0, -1),
   )
@@ -193,6 +197,8 @@ const inspectStaticPods = (
   const boot: string[] = []
   const stale: string[] = []
   const images: string[] = []
+  let lacksManifest = false
+  let hasStoppedPod = false
 
   for (const name of listStaticPods(machine)) {
     const path = getManifestPath(name)
@@ -200,6 +206,7 @@ const inspectStaticPods = (
     const container = manifest?.pod?.spec?.containers?.[0]
     if (!container?.image) {
       boot.push(`${path} is ${manifest ? 'not valid' : 'missing'}`)
+      lacksManifest ||= !manifest
       continue
     }
 
@@ -215,9 +222,10 @@ const inspectStaticPods = (
     const isRestarting = lines.includes('renewing') && restartedByRenewal.includes(name)
     if (isRunning) stale.push(`${name} runs with other arguments than ${path}`)
     else if (!isRestarting) stale.push(`${name} is not running`)
+    hasStoppedPod ||= !isRunning && !isRestarting
   }
 
-  return { boot, stale, images }
+  return { boot, stale, images, lacksManifest, hasStoppedPod }
 }
 
 const findMissingImages = (
@@ -245,6 +253,10 @@ const filterValidatorOutput = (finding: string): string =>
     (line) => parseLogLine(line, new Set()).text,
   )
 
+/** The binaries, configuration files, certificates and keys that `apply` installs again. */
+const installedPath =
+  /\/usr\/local\/bin\/|\.(yaml|conf)$|\/pki\/(etcd\/|apiserver|front-proxy|kubelet|ca\.|sa\.)/
+
 /** Parses the output of the script. The user's own static pods are not evaluated. */
 export const parseStartup = (
   cluster: Cluster,
@@ -255,9 +267,11 @@ export const parseStartup = (
   if (!lines.includes('end')) return { machine: machine.name, error: 'the response is incomplete' }
 
   const boot = getValues(lines, 'boot').map(filterValidatorOutput)
-  if (cluster.network.plugin.kind === 'routed') {
-    boot.push(...findMissingCniPlugins(getValues(lines, 'network'), getValues(lines, 'plugin')))
-  }
+  const missingPlugins =
+    cluster.network.plugin.kind === 'routed'
+      ? findMissingCniPlugins(getValues(lines, 'network'), getValues(lines, 'plugin'))
+      : []
+  boot.push(...missingPlugins)
   if (getValues(lines, 'kubelet').some(isInvalidKubeletConfig)) {
     boot.push(`${kubeletConfigPath} is not valid`)
   }
@@ -267,7 +281,13 @@ export const parseStartup = (
 
   const needsPauseImage = isNode(machine) && !machine.keep
   const requiredImages = needsPauseImage ? [pauseImage, ...staticPods.images] : staticPods.images
-  boot.push(...findMissingImages(cluster, requiredImages, getValues(lines, 'image')))
+  const missingImages = findMissingImages(cluster, requiredImages, getValues(lines, 'image'))
+  boot.push(...missingImages)
+
+  const missingFiles = getValues(lines, 'missing').filter((path) => installedPath.test(path))
+  const lacksInstalledPart =
+    staticPods.lacksManifest ||
+    [getValues(lines, 'not-enabled'), missingFiles, missingPlugins, missingImages].flat().length > 0
 
   const stale = [...getValues(lines, 'stale'), ...staticPods.stale]
   const strays = findStrayManifests(parseManifestFiles(text), listStaticPods(machine))
@@ -276,6 +296,8 @@ export const parseStartup = (
     machine: machine.name,
     boot: [...new Set(boot)],
     stale: strays ? [strays.evidence, ...stale] : stale,
+    ...(lacksInstalledPart ? { lacksInstalledPart } : {}),
+    ...(staticPods.hasStoppedPod ? { hasStoppedPod: true } : {}),
     ...(strays ? { manifestRepair: strays.repair } : {}),
     ...(lines.includes('abrupt') ? { isAbrupt: true } : {}),
   }

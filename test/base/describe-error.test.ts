@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
-import { describeError } from '../../src/base/describe-error.js'
+import { describeError, isConnectionRefused } from '../../src/base/describe-error.js'
 import { problemError } from '../../src/model/problem.js'
+import { isTimeoutMessage } from '../../src/observe/restrictions.js'
 
 const withCode = (message: string, code: string): Error =>
   Object.assign(new Error(message), { code })
@@ -24,3 +25,18 @@ it.each([
   [problemError('unexpected-step-error', { reason: 'it broke' }), 'it broke'],
   [problemError('bundle-incomplete'), 'Q2011'],
 ])('%s: %s', (error, reason) => expect(describeError(error)).toBe(reason))
+
+it.each([
+  [withCode('', 'ECONNREFUSED'), true],
+  [problemError('connection-failed', { reason: 'connect ECONNREFUSED 10.0.0.1:2379' }), true],
+  [problemError('connection-failed', { reason: 'connection refused' }), true],
+  [new Error('the proxy says: connection refused by policy'), false],
+  [withCode('read ECONNRESET', 'ECONNRESET'), false],
+])('nothing listens after %s: %s', (error, expected) =>
+  expect(isConnectionRefused(error)).toBe(expected),
+)
+
+it('describes a missed deadline so that the checks recognise it', () => {
+  const error = problemError('command-timed-out', { command: 'true', timeoutMs: 500 })
+  expect(isTimeoutMessage(describeError(error))).toBe(true)
+})

@@ -22,7 +22,7 @@ case "$*" in *--gone*) echo 'err="failed to parse kubelet flag: unknown flag: --
  * Runs a script with scratch directories for /etc, /run and /var/lib, after `setup`. Returns its
  * findings.
  */
-const collectFindings = (script, setup) => {
+const collectFindings = (script, setup, tags = /^boot /) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-startup-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   for (const directory of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd']) {
@@ -42,7 +42,7 @@ PATH=/run:$PATH sh /run/script`
 
   return out
     .split('\n')
-    .filter((line) => line.startsWith('boot '))
+    .filter((line) => tags.test(line))
     .join('\n')
 }
 
@@ -121,6 +121,23 @@ describe.runIf(mayMount())('before a reboot', () => {
         setup,
       ),
     ).toMatch(expected)
+  })
+
+  it('names a missing unit and a missing file in lines of their own', () => {
+    const script = guestScript('observe/startup.sh', {
+      enabled: 'absent.service',
+      wanted: '',
+      validator: '',
+      files: '/etc/absent.conf',
+      readers: '',
+    })
+
+    expect(collectFindings(script, '', /^(boot|not-enabled|missing) /).split('\n')).toEqual([
+      'boot absent.service is missing',
+      'not-enabled absent.service',
+      'boot /etc/absent.conf is missing or empty',
+      'missing /etc/absent.conf',
+    ])
   })
 
   it('finds a missing key that a manifest names', () => {

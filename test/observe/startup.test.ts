@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { startupChecks } from '../../src/check/startup.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { parseStartup } from '../../src/observe/startup.js'
@@ -122,5 +122,48 @@ it('lets the startup check report a node without a graceful shutdown', () => {
   expect(evaluateLines(['abrupt', ...healthyLines])).toMatchObject({
     verdict: 'True',
     notes: [expect.stringContaining('no graceful node shutdown on cp-1')],
+  })
+})
+
+describe('the hint', () => {
+  const cluster = { ...demo, machines: [machine] }
+  const apply = /^quorate (apply|up)/
+
+  /** Replaces the text of every finding, so that only the facts can decide. */
+  const findHint = (checkId, wording, removedLine, addedLines) => {
+    const lines = [...addedLines, ...healthyLines.filter((line) => line !== removedLine)]
+    const facts = parseStartup(cluster, machine, lines.join('\n'))
+    const reword = (findings) => findings.map(() => wording)
+    const startup = [{ ...facts, boot: reword(facts.boot), stale: reword(facts.stale) }]
+
+    const { evaluate } = startupChecks.find(({ id }) => id === checkId)
+    return evaluate(cluster, emptyObserved('demo'), { startup }).problem.data.next
+  }
+
+  it.each([
+    ['a unit', '', 'boot x', 'not-enabled kubelet.service'],
+    ['a binary', '', 'boot x', 'missing /usr/local/bin/runc'],
+    ['a key', '', 'boot x', 'missing /etc/kubernetes/pki/sa.key'],
+    ['a manifest', manifest(scheduler)],
+    ['an image', `image ${pauseImage}`],
+    ['a network plugin', 'plugin ptp'],
+  ])('is to apply if a machine lacks %s', (_, removedLine, ...addedLines) => {
+    expect(findHint('machines/startup', 'x', removedLine, addedLines)).toMatch(apply)
+  })
+
+  it.each([
+    ["a key of the user's", 'boot x', 'missing /etc/kubernetes/pki/own.key'],
+    ['a file system', 'boot x'],
+  ])('is not to apply if it lacks %s', (_, ...addedLines) => {
+    const wording = 'kubelet.service is missing'
+    expect(findHint('machines/startup', wording, '', addedLines)).toMatch(/^correct that on cp-1/)
+  })
+
+  it('is to apply for a stopped pod, but not for an edited one', () => {
+    const running = process(scheduler, '--a=1')
+    const edited = process(scheduler, '--a=2')
+
+    expect(findHint('machines/current', 'x', running, [])).toMatch(apply)
+    expect(findHint('machines/current', 'is not running', running, [edited])).toMatch(/^undo/)
   })
 })

@@ -1,6 +1,7 @@
 // Adds the cause, and advice that repairs it, to failed checks and to the errors of steps.
 
 import { groupByRootCause } from '../../check/causes.js'
+import { hasOwnRepair } from '../../check/own-repair.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Diagnosis, type Problem, ProblemError } from '../../model/problem.js'
 import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
@@ -47,18 +48,13 @@ const diagnose = async (
 const isRecognised = ({ component: { service, process, exits } }: ComponentCause): boolean =>
   service ? service.loadState !== 'not-found' : process !== undefined || exits.length > 0
 
-/** The check has found the cause on a machine itself, such as a second manifest of a pod. */
-const hasOwnRepair = (problem: Problem): boolean =>
-  isProblem(problem, ['program-differs-from-files']) &&
-  String(problem.data.next).startsWith('quorate ssh ')
-
 const explainCheck = async (
   ctx: StepContext,
   result: CheckResult,
   unreachable: readonly string[],
 ): Promise<CheckResult> => {
   const { id, verdict, problem, machines = [] } = result
-  if (verdict !== 'False' || !problem || hasOwnRepair(problem)) return result
+  if (verdict !== 'False' || !problem || hasOwnRepair(result)) return result
 
   const isRelevant = (cause: ComponentCause): boolean =>
     affectsCheck(cause.component, id) && (!ctx.cluster.observed || isRecognised(cause))

@@ -1,7 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest'
+import { startupChecks } from '../../../src/check/startup.js'
 import { getProblemTexts } from '../../../src/model/codes.js'
 import { hintContext } from '../../../src/model/hint-context.js'
 import { problem, problemError } from '../../../src/model/problem.js'
+import { emptyObserved } from '../../../src/observe/cluster-facts.js'
 import { explainFailedChecks, explainStepError } from '../../../src/steps/diagnosis/explain.js'
 import { demo } from '../../support/demo.js'
 import { crashingPod, crashingService, lines, runningService, toOutput } from './outputs.js'
@@ -44,17 +46,27 @@ describe('the diagnosis of a failed check', () => {
   const apply = /^quorate apply prod.yaml$/
   const replace = /^quorate machine replace cp-1 prod.yaml$/
 
+  const evaluateStartup = (facts) =>
+    startupChecks
+      .find(({ id }) => id === 'machines/current')
+      .evaluate(demo, emptyObserved('demo'), { startup: [{ machine: 'cp-1', ...facts }] })
+
   it('does not replace the repair for a copied manifest, whose pod is down', async () => {
-    const next = 'quorate ssh --file prod cp-1 -- mv etcd.yaml.bak /etc/kubernetes/'
-    const failure = {
-      id: 'machines/current',
-      verdict: 'False',
-      machines: ['cp-1'],
-      problem: problem('program-differs-from-files', { next }),
-    }
+    const failure = evaluateStartup({ stale: ['a copy'], manifestRepair: 'mv etcd.yaml.bak /' })
+    expect(failure.problem.data.next).toMatch(/^quorate ssh .*mv etcd.yaml.bak/)
+    failure.problem.data.next = 'in other words'
     const ctx = createContext({ 'cp-1': ['component etcd'] })
 
     expect(await explainFailedChecks(ctx, [failure])).toEqual([failure])
+  })
+
+  it('replaces a general hint, even if that is a command for the machine', async () => {
+    const failure = evaluateStartup({ stale: ['etcd is not running'] })
+    failure.problem.data.next = 'quorate ssh cp-1 -- crictl ps'
+    const ctx = createContext({ 'cp-1': ['component etcd'] })
+
+    const [{ problem }] = await explainFailedChecks(ctx, [failure])
+    expect(problem.diagnosis.causes).toMatchObject([{ machine: 'cp-1' }])
   })
 
   it.each(
