@@ -159,11 +159,21 @@ class HandOverError extends Error {
   constructor(
     readonly machine: string,
     output: string,
-    // This must match the last line that hand-over.sh prints.
-    readonly rolledBack = output.endsWith('taken back'),
+    readonly rolledBack: boolean,
   ) {
-    super(hideSecrets(output.replace(/\n?taken back$/, '')).join('\n'))
+    super(hideSecrets(output).join('\n'))
   }
+}
+
+/** The status line of hand-over.sh. run-unit.sh passes on only its output, not its exit status. */
+const rolledBackLine = 'taken back'
+
+const parseFailure = (machine: string, stderr: string): HandOverError => {
+  const lines = stderr.trim().split('\n')
+  const rolledBack = lines.at(-1) === rolledBackLine
+  const messages = rolledBack ? lines.slice(0, -1) : lines
+
+  return new HandOverError(machine, messages.join('\n'), rolledBack)
 }
 
 /**
@@ -195,7 +205,7 @@ const runHandOverCommand = async (
     .machine(machine)
     .sh(unitScript, { timeoutMs: 300_000, allowFailure: true })
   ctx.invalidateCache(machine)
-  if (exit !== 0) throw new HandOverError(machine, stderr.trim())
+  if (exit !== 0) throw parseFailure(machine, stderr)
 }
 
 /**

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { takeOverBalancers } from '../../../../src/features/takeover/steps/balancers.js'
 import { fakeFleet } from '../../../../src/machine/fake.js'
@@ -89,8 +90,20 @@ describe('the hand-over of load balancers', () => {
     },
   )
 
+  it('reads the status line that the script prints after a rollback', async () => {
+    const script = readFileSync('guest/balancer/hand-over.sh', 'utf8')
+    const printed = [...script.matchAll(/(?:restore_proxy|start_keepalived).* &&\s+echo '(.*)'/g)]
+    expect(printed).toHaveLength(3)
+
+    for (const [, line] of printed) {
+      const { run } = setUp({ fails: { 'switch lb-2': `no\n${line}\n` } })
+      expect(await run()).toBe(problemCodes['balancer-hand-over-taken-back'])
+    }
+  })
+
   it.each([
     ['switch lb-2', 'no', problemCodes['balancer-hand-over-unfinished']],
+    ['switch lb-2', 'it cannot be taken back', problemCodes['balancer-hand-over-unfinished']],
     ['switch lb-2', new Error('connection lost'), 'connection lost'],
     ['join lb-1', 'no', problemCodes['balancer-hand-over-unfinished']],
   ])(
