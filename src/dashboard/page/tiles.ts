@@ -19,6 +19,11 @@ const memberChips = {
   down: { text: 'etcd down', tone: 'bad' },
 } as const
 
+interface MachineChip extends Chip {
+  /** Counts against other machines: a backend that is down is not the fault of its balancer. */
+  isAboutOthers?: boolean
+}
+
 const dayMs = 86_400_000
 
 const getBackendsTone = (upCount: number, total: number): Chip['tone'] => {
@@ -29,12 +34,13 @@ const getBackendsTone = (upCount: number, total: number): Chip['tone'] => {
 const buildProxyChips = (
   { running, backends, standby }: NonNullable<WatchedMachine['proxy']>,
   holdsVirtualIp: boolean,
-): Chip[] => {
+): MachineChip[] => {
   if (!running) return [{ text: 'proxy down', tone: 'bad' }]
 
   const upCount = backends.filter((backend) => backend.up).length
   const text = backends.length === 0 ? 'proxy runs' : `${upCount}/${backends.length} backends`
-  const backendsChip: Chip = { text, tone: getBackendsTone(upCount, backends.length) }
+  const tone = getBackendsTone(upCount, backends.length)
+  const backendsChip: MachineChip = { text, tone, isAboutOthers: tone === 'warn' }
   if (standby === undefined || holdsVirtualIp) return [backendsChip]
 
   return [buildStatusChip(standby === 'ready', 'standby', 'cannot take over'), backendsChip]
@@ -45,9 +51,9 @@ const buildObservedChips = (
   { name, ssh, apiServer, etcd, proxy, node }: WatchedMachine,
   { virtualIp, leases }: Snapshot,
   clock: Clock,
-): Chip[] => {
-  const chips: Chip[] = []
-  const add = (source: Freshness | undefined, ...newChips: Chip[]): void => {
+): MachineChip[] => {
+  const chips: MachineChip[] = []
+  const add = (source: Freshness | undefined, ...newChips: MachineChip[]): void => {
     for (const chip of newChips) {
       chips.push(isStale(source, clock) ? { text: chip.text, tone: 'plain' } : chip)
     }
@@ -81,7 +87,7 @@ const buildObservedChips = (
 }
 
 /** Builds all chips of a machine, including those that point out stale or missing data. */
-const buildChips = (machine: WatchedMachine, snapshot: Snapshot, clock: Clock): Chip[] => {
+const buildChips = (machine: WatchedMachine, snapshot: Snapshot, clock: Clock): MachineChip[] => {
   const chips = buildObservedChips(machine, snapshot, clock)
   if (chips.some((chip) => chip.tone === 'plain')) {
     return [{ text: 'stale', tone: 'open' }, ...chips]
@@ -123,8 +129,7 @@ export const buildMachineTile = (
   const chips = buildChips(machine, snapshot, clock)
   const detail = [address, getMachineVersion(machine)].filter(Boolean).join(' · ')
 
-  // A backend that is down counts against that backend's machine, not against the balancer.
-  const localChips = chips.filter(({ text, tone }) => tone !== 'warn' || !text.endsWith('backends'))
+  const localChips = chips.filter(({ isAboutOthers }) => !isAboutOthers)
   const tones = localChips.map((chip) => chip.tone)
   const mark = (['bad', 'open', 'warn'] as const).find((tone) => tones.includes(tone)) ?? 'good'
 

@@ -59,6 +59,18 @@ it.each([
   },
 )
 
+it.each([
+  ['good', 1],
+  ['bad', 3],
+])('marks a balancer as %s if %d backends are down', (mark, downCount) => {
+  const snapshot = buildSnapshot(({ machines }) => {
+    for (const backend of machines[1].proxy.backends.slice(0, downCount)) backend.up = false
+  })
+  const { tiles } = buildClusterDrawing(snapshot, { nowMs: Date.now(), lost: false })
+
+  expect(tiles.find(({ name }) => name === 'lb-2').mark).toBe(mark)
+})
+
 describe('the commands in a hint', () => {
   it.each([
     ['quorate up ./prod.yaml', ['quorate up ./prod.yaml']],
