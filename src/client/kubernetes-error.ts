@@ -29,6 +29,11 @@ export const isTransient = (error: unknown, ...statuses: number[]): boolean =>
   error instanceof TransportError ||
   (error instanceof ApiError && (error.status >= 500 || [429, ...statuses].includes(error.status)))
 
+/** Whether an admission webhook could not be called. The API server has no code for that. */
+export const isWebhookFailure = (error: unknown, webhook?: string): boolean =>
+  error instanceof ApiError &&
+  error.text.includes(webhook ? `failed calling webhook "${webhook}"` : 'failed calling webhook')
+
 /**
  * Omits the middle of a long text: the API server names a field, quotes its whole value, and gives
  * the cause last.

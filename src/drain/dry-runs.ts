@@ -15,7 +15,7 @@ import { type DrainState, getReplicas, isSingleReplica } from './drain-state.js'
 import type { DrainKind } from './intent.js'
 import { findMissingReference, type PodTemplate } from './pod-references.js'
 import { getNodeName, isApplicationDaemonPod, isMovable } from './pods.js'
-import { testRecreation } from './recreation.js'
+import { type Refusal, testRecreation } from './recreation.js'
 import { requestRestart } from './rolling-restart.js'
 import { findSecondCopyObstacle } from './second-copy.js'
 import { createBlockingWebhookFinder } from './self-blocking-webhooks.js'
@@ -30,6 +30,8 @@ export interface Evidence {
   webhook?: string | undefined
   /** Why it cannot start while the current pod runs. */
   restartObstacle?: string | undefined
+  /** The blocker or the obstacle is an admission webhook that does not respond. */
+  isWebhookDown?: boolean | undefined
 }
 
 /** By the name of the application. */
@@ -45,9 +47,11 @@ const mustReturn = (pod: Pod, kind: DrainKind): boolean =>
 
 const testDaemonSet = async (client: NodeClient, pod: Pod): Promise<Evidence> => {
   const { namespace = 'default' } = pod.metadata
+  const recreation = isDeletedBeforeReboot(pod) ? await testRecreation(client, pod) : {}
 
   return {
-    blocker: isDeletedBeforeReboot(pod) ? (await testRecreation(client, pod)).blocker : undefined,
+    blocker: recreation.blocker,
+    isWebhookDown: recreation.isWebhookDown,
     missingReference: await findMissingReference(client, namespace, pod as object as PodTemplate),
   }
 }
@@ -63,13 +67,19 @@ const testApplication = async (
   const deployment = isSingleReplica(replicas) ? replicas.controller : undefined
   const mayRestart = deployment && !findSecondCopyObstacle(pod, deployment, state)
 
-  const [{ blocker, isQuotaFull }, rejection] = await Promise.all([
+  const [{ blocker, isQuotaFull, isWebhookDown }, rejection] = await Promise.all([
     testRecreation(client, pod),
     mayRestart ? requestRestart(client, pod, deployment, { dryRun: true }) : undefined,
   ])
 
-  const quotaObstacle = 'its ResourceQuota has no room for a second pod'
-  return { blocker, restartObstacle: mayRestart && isQuotaFull ? quotaObstacle : rejection }
+  const quotaObstacle: Refusal = { reason: 'its ResourceQuota has no room for a second pod' }
+  const obstacle = mayRestart && isQuotaFull ? quotaObstacle : rejection
+
+  return {
+    blocker,
+    restartObstacle: obstacle?.reason,
+    isWebhookDown: isWebhookDown || obstacle?.isWebhookDown,
+  }
 }
 
 /** A plan assesses all nodes from one state, and tests each controller only once. */

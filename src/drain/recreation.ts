@@ -2,7 +2,7 @@
 // replacement in a server-side dry run, as the controller's service account.
 
 import { parseMilliValue } from '../base/quantity.js'
-import { parseApiError } from '../client/kubernetes-error.js'
+import { isWebhookFailure, parseApiError } from '../client/kubernetes-error.js'
 import { getControllerRef, type Pod } from '../client/kubernetes-pod.js'
 import { admissionTimeoutMs, type NodeClient } from './access.js'
 import type { Controller } from './controllers.js'
@@ -62,6 +62,13 @@ const buildNextPod = (
   }
 }
 
+/** Why the cluster does not allow a request. */
+export interface Refusal {
+  reason: string
+  /** An admission webhook does not respond, so the same request may succeed later. */
+  isWebhookDown?: boolean
+}
+
 /**
  * Creates the pod in a dry run, and returns the reason if admission control rejects it. Throws
  * ApiError if the API server cannot decide now.
@@ -71,7 +78,7 @@ const findAdmissionRefusal = async (
   namespace: string,
   serviceAccount: string,
   pod: object,
-): Promise<string | undefined> => {
+): Promise<Refusal | undefined> => {
   const { status, body } = await client.raw(
     'POST',
     `/api/v1/namespaces/${namespace}/pods?dryRun=All`,
@@ -90,13 +97,16 @@ const findAdmissionRefusal = async (
     client.endpoint,
     `try to create a pod in ${namespace}`,
   )
-  if (/failed calling webhook|denied (the )?request/.test(error.text)) return error.text
+  if (isWebhookFailure(error)) return { reason: error.text, isWebhookDown: true }
+  if (/denied (the )?request/.test(error.text)) return { reason: error.text }
   // The pod may be invalid only because it is missing fields that the real controller adds.
   if (status === 400 || status === 422) return undefined
   if (status !== 403) throw error
 
   const isInconclusive = /cannot (impersonate|create) resource|being terminated/.test(error.text)
-  return isInconclusive ? undefined : error.text.replace(/^pods "[^"]*" is forbidden: /, '')
+  if (isInconclusive) return undefined
+
+  return { reason: error.text.replace(/^pods "[^"]*" is forbidden: /, '') }
 }
 
 export interface Recreation {
@@ -104,6 +114,8 @@ export interface Recreation {
   blocker?: string | undefined
   /** A ResourceQuota has room for another pod only after this one is gone. */
   isQuotaFull?: boolean
+  /** The blocker is an admission webhook that does not respond. */
+  isWebhookDown?: boolean | undefined
 }
 
 /**
@@ -125,8 +137,9 @@ export const testRecreation = async (client: NodeClient, pod: Pod): Promise<Recr
   const template = source as object as PodTemplate
   const replacement = buildNextPod(controller, template)
   const refusal = await findAdmissionRefusal(client, namespace, serviceAccount, replacement)
-  const isQuotaFull = refusal !== undefined && isQuotaOnlyFull(refusal)
-  if (refusal && !isQuotaFull) return { blocker: refusal }
+  const isQuotaFull = refusal !== undefined && isQuotaOnlyFull(refusal.reason)
+  if (refusal && !isQuotaFull)
+    return { blocker: refusal.reason, isWebhookDown: refusal.isWebhookDown }
 
   return { blocker: await findMissingReference(client, namespace, template), isQuotaFull }
 }

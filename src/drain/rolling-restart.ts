@@ -3,11 +3,12 @@
 // application keeps serving even if quorate is killed.
 
 import { sha256 } from '../base/sha256.js'
-import { ApiError } from '../client/kubernetes-error.js'
+import { ApiError, isWebhookFailure } from '../client/kubernetes-error.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getControllerRef, isServing, type Pod } from '../client/kubernetes-pod.js'
 import { admissionTimeoutMs, type NodeClient } from './access.js'
 import { type Controller, getControllerPath, type Replicas } from './controllers.js'
+import type { Refusal } from './recreation.js'
 
 /** In the pod template: the time of the restart, and the digest of the rest of the template. */
 const restartAnnotation = 'quorate.dev/restarted-at'
@@ -57,8 +58,7 @@ const setMark = (
 
 /** Whether admission control has refused a request, unlike a conflict or an overloaded server. */
 const isRejection = (error: unknown): error is ApiError =>
-  error instanceof ApiError &&
-  ([400, 403, 422].includes(error.status) || error.text.includes('failed calling webhook'))
+  error instanceof ApiError && ([400, 403, 422].includes(error.status) || isWebhookFailure(error))
 
 /**
  * Begins the restart of a pod's Deployment, or only tests it. Returns the reason if the cluster
@@ -69,18 +69,21 @@ export const requestRestart = async (
   pod: Pod,
   deployment: Controller,
   { dryRun }: { dryRun: boolean },
-): Promise<string | undefined> => {
+): Promise<Refusal | undefined> => {
   const mark = `${new Date().toISOString()} ${hashTemplate(deployment.spec?.template)}`
   const path = `${getControllerPath(pod)}${dryRun ? '?dryRun=All' : ''}`
   const version = dryRun ? undefined : deployment.metadata.resourceVersion
 
   try {
     const { spec } = await setMark(client, path, version, mark)
-    return getRestartMark(spec?.template) === mark ? undefined : 'the cluster discards its restart'
+    const isKept = getRestartMark(spec?.template) === mark
+    return isKept ? undefined : { reason: 'the cluster discards its restart' }
   } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return 'it was deleted'
-    if (isRejection(error)) return `the cluster rejects its restart: ${error.text}`
-    throw error
+    if (error instanceof ApiError && error.status === 404) return { reason: 'it was deleted' }
+    if (!isRejection(error)) throw error
+
+    const reason = `the cluster rejects its restart: ${error.text}`
+    return { reason, isWebhookDown: isWebhookFailure(error) }
   }
 }
 

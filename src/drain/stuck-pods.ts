@@ -38,6 +38,8 @@ export interface PodFailure extends Diagnosis {
   /** `pod shop/web-1 on w1`, or the workload whose pod cannot be created. */
   subject: string
   pod?: Pod
+  /** A policy rejects the pod. A full quota does not count, because old pods free their share. */
+  isRefusedByPolicy?: boolean
 }
 
 export interface PodSurroundings {

@@ -14,7 +14,7 @@ import {
   type PodFailure,
   type PodSurroundings,
 } from '../drain/stuck-pods.js'
-import { dryRunCreate } from './restrictions.js'
+import { dryRunCreate, isPolicyRejection } from './restrictions.js'
 
 /** A Deployment, StatefulSet, DaemonSet or Job. */
 interface Workload extends KubernetesObject {
@@ -170,7 +170,10 @@ const findCreationFailure = async (
   if (!rejection) return undefined
 
   const { items: pods } = await client.list<Pod>(path)
-  return diagnoseFailedCreate(workload, rejection.text, { pods })
+  const isRefusedByPolicy =
+    isPolicyRejection(rejection) && !rejection.text.includes('exceeded quota')
+
+  return { ...diagnoseFailedCreate(workload, rejection.text, { pods }), isRefusedByPolicy }
 }
 
 /** Why the pods of a live workload are not ready. Empty for an object of another kind. */

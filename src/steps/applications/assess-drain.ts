@@ -43,11 +43,11 @@ const assessOnceAdmitted = (drain: Drain): Promise<DrainAssessment> => {
   let pending: string[] = []
 
   const mayChange = (application: string): boolean => {
-    const { blocker, webhook, restartObstacle } = evidence.get(application) ?? {}
+    const { webhook, isWebhookDown = false } = evidence.get(application) ?? {}
     const isLoss = assessment.losses.some((loss) => loss.application === application)
     if (webhook && isLoss && !options.acceptLoss) return true
 
-    return [blocker, restartObstacle].some((text) => text?.includes('failed calling webhook'))
+    return isWebhookDown
   }
 
   const attempt = async (): Promise<DrainAssessment | undefined> => {

@@ -67,8 +67,8 @@ const begin = async (
     return { state: 'outdated' }
   }
 
-  const reason = await requestRestart(client, pod, deployment, { dryRun: false })
-  return reason === undefined ? undefined : { state: 'refused', reason }
+  const refusal = await requestRestart(client, pod, deployment, { dryRun: false })
+  return refusal && { state: 'refused', reason: refusal.reason }
 }
 
 const describeFailures = (failures: readonly PodFailure[]): string => {

@@ -3,7 +3,7 @@
 import { parseMilliValue } from '../../base/quantity.js'
 import { discardError } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
-import { ApiError } from '../../client/kubernetes-error.js'
+import { ApiError, isWebhookFailure } from '../../client/kubernetes-error.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import type { Cluster } from '../../model/cluster.js'
 import { isPolicyRejection } from '../../observe/restrictions.js'
@@ -123,7 +123,7 @@ const isRejection = (error: unknown): error is ApiError => {
 
 /** Whether admission does not let the pod in: on purpose, or because a webhook is down. */
 export const isRefusal = (error: unknown): error is ApiError =>
-  isRejection(error) || (error instanceof ApiError && error.text.includes('failed calling webhook'))
+  isRejection(error) || isWebhookFailure(error)
 
 /**
  * Submits the pod with one set of resources after another, until the policies admit it. Otherwise

@@ -4,7 +4,7 @@
 import { describeError } from '../../base/describe-error.js'
 import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
-import { ApiError } from '../../client/kubernetes-error.js'
+import { ApiError, isWebhookFailure } from '../../client/kubernetes-error.js'
 import { isFinished, type Pod, podName } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import { listPodsOnNode } from '../../drain/pods.js'
@@ -67,7 +67,7 @@ export const toCreationFailure = (error: unknown): TestFailure => {
   if (isRefusal(error)) {
     // A quota counts the previous test pod until the controller manager, which may be restarting,
     // has seen it go. A webhook may be restarting, too.
-    const mayEnd = /failed calling webhook|exceeded quota.*used: [^ ]*=[1-9]/.test(cause)
+    const mayEnd = isWebhookFailure(error) || /exceeded quota.*used: [^ ]*=[1-9]/.test(cause)
     return { key: podFailureKeys.refused, message, finalAfterMs: mayEnd ? 60_000 : 0 }
   }
 

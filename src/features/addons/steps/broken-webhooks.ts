@@ -10,6 +10,7 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
+import { isWebhookFailure } from '../../../client/kubernetes-error.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { StepContext } from '../../../steps/context.js'
 import { type AddonOwner, getFieldManager } from './owners.js'
@@ -73,9 +74,7 @@ const isAnyDown = async (
       .catch((error: unknown) => {
         // The real request reports any other failure.
         if (!(error instanceof ApiError)) return discardError(error)
-        isDown ||= webhooks.some(({ name }) =>
-          error.text.includes(`failed calling webhook "${name}"`),
-        )
+        isDown ||= webhooks.some(({ name }) => isWebhookFailure(error, name))
       })
   })
 

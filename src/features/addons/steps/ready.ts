@@ -11,7 +11,6 @@ import type { PodFailure } from '../../../drain/stuck-pods.js'
 import { problemError } from '../../../model/problem.js'
 import { readWorkloadFailures } from '../../../observe/pod-failures.js'
 import { monitorPods } from '../../../observe/pod-monitor.js'
-import { isPolicyRejection } from '../../../observe/restrictions.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { listUnfinishedSteps } from '../../../steps/unfinished-steps.js'
@@ -47,12 +46,6 @@ const readFinalState = async (
 /** helm creates custom resources last, and one of them may be a policy exception. */
 const chartPolicyGraceMs = 10_000
 
-/** A full quota does not count, because quota is freed when the old pods terminate. */
-const isRefusedByPolicy = ({ kind, reason }: PodFailure): boolean =>
-  kind === 'not-created' &&
-  isPolicyRejection({ text: reason }) &&
-  !reason.includes('exceeded quota')
-
 /**
  * Why the pods of these objects are not ready. Only a policy is final while machines or charts
  * still change in parallel: they may bring the missing node, registry login or Secret.
@@ -68,7 +61,7 @@ const readFailures = async (
   )
 
   return lists.flat().map((failure) => {
-    if (isRefusedByPolicy(failure)) {
+    if (failure.isRefusedByPolicy) {
       return { ...failure, finalAfterMs: source === 'chart' ? chartPolicyGraceMs : 0 }
     }
 

@@ -3,6 +3,7 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
+import { isWebhookFailure } from '../../../client/kubernetes-error.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { isPolicyRejection } from '../../../observe/restrictions.js'
@@ -34,7 +35,8 @@ const findRejections = async (
       if (!(error instanceof ApiError)) throw error
 
       const isRejection =
-        /failed calling webhook|denied (the )?request/.test(error.text) ||
+        isWebhookFailure(error) ||
+        /denied (the )?request/.test(error.text) ||
         (!usesDefaultNamespace && isPolicyRejection(error))
       return isRejection
         ? [
