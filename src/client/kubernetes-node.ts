@@ -1,18 +1,28 @@
+import type { Condition } from '../model/kubernetes-object.js'
+import type { Quantities } from './kubernetes-container.js'
 import type { KubernetesObject } from './kubernetes-object.js'
 
 export interface Taint {
   key: string
   value?: string
   effect: string
+  timeAdded?: string
 }
 
 export interface Node extends KubernetesObject {
-  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string; podCIDRs?: string[] }
+  spec?: {
+    unschedulable?: boolean
+    taints?: Taint[]
+    podCIDR?: string
+    podCIDRs?: string[]
+    providerID?: string
+  }
   status?: {
-    allocatable?: Record<string, string>
-    conditions?: { type: string; status: string; reason?: string }[]
+    capacity?: Quantities
+    allocatable?: Quantities
+    conditions?: (Condition & { lastHeartbeatTime?: string })[]
     addresses?: { type: string; address: string }[]
-    nodeInfo?: { bootID?: string; kubeletVersion?: string }
+    nodeInfo?: { bootID: string; kubeletVersion: string }
   }
 }
 

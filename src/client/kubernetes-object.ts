@@ -1,17 +1,17 @@
-/** Any Kubernetes object, with the fields that all objects have. */
-export interface KubernetesObject {
-  apiVersion: string
-  kind: string
-  metadata: {
-    name: string
-    namespace?: string
-    labels?: Record<string, string>
-    annotations?: Record<string, string>
-    resourceVersion?: string
-    uid?: string
-    [field: string]: unknown
-  }
-  [field: string]: unknown
+import type { Condition, KubernetesObject } from '../model/kubernetes-object.js'
+
+export type { KubernetesObject }
+
+/**
+ * An object as the API server returns it. Unlike a manifest, it has `spec` and `status` if its kind
+ * does. `Present` names fields of `spec` that the server requires or fills in.
+ */
+export type LiveObject<
+  Kind extends KubernetesObject,
+  Present extends keyof NonNullable<Kind['spec']> = never,
+> = Kind & {
+  spec: NonNullable<Kind['spec']> & Required<Pick<NonNullable<Kind['spec']>, Present>>
+  status: NonNullable<Kind['status']>
 }
 
 export const formatObjectName = ({
@@ -41,7 +41,7 @@ export const getObjectKey = (object: KubernetesObject): string =>
 export const isReady = ({
   status,
 }: {
-  status?: { conditions?: { type?: string; status?: string }[] | undefined } | undefined
+  status?: { conditions?: Condition[] } | undefined
 }): boolean =>
   status?.conditions?.some(
     (condition) => condition.type === 'Ready' && condition.status === 'True',
@@ -50,6 +50,14 @@ export const isReady = ({
 export interface KubernetesList<T = KubernetesObject> {
   items: T[]
   metadata: { resourceVersion?: string; continue?: string }
+}
+
+/** The body of an error response, and the object of an ERROR event in a watch. */
+export interface Status {
+  code?: number
+  reason?: string
+  message?: string
+  details?: { causes?: { message?: string }[] }
 }
 
 export interface WatchEvent<T = KubernetesObject> {

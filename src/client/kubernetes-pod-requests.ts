@@ -1,5 +1,6 @@
 import { parseMilliValue } from '../base/quantity.js'
-import type { Container, Pod } from './kubernetes-pod.js'
+import type { Container } from './kubernetes-container.js'
+import type { Pod } from './kubernetes-pod.js'
 
 /** The containers that run for as long as the pod: sidecars are init containers that restart. */
 export const listLongRunningContainers = ({ spec }: Pod): Container[] => [

@@ -1,110 +1,32 @@
+import type { Condition, OwnerReference } from '../model/kubernetes-object.js'
+import type { Container, ContainerStatus } from './kubernetes-container.js'
 import type { Taint } from './kubernetes-node.js'
-import { isReady, type KubernetesObject } from './kubernetes-object.js'
-import {
-  type LabelSelector,
-  matchesLabelSelector,
-  matchesNodeSelector,
-  type NodeSelector,
-} from './kubernetes-selector.js'
+import { isReady, type KubernetesObject, type LiveObject } from './kubernetes-object.js'
+import type { PodSpec, PodTemplateSpec, Toleration } from './kubernetes-pod-spec.js'
+import { matchesLabelSelector, matchesNodeSelector } from './kubernetes-selector.js'
 
-export interface OwnerReference {
-  apiVersion: string
-  kind: string
-  name: string
-  controller?: boolean
-}
-
-interface Probe {
-  initialDelaySeconds?: number
-  periodSeconds?: number
-  successThreshold?: number
-  failureThreshold?: number
-}
-
-export interface Container {
-  name?: string
-  image?: string
-  command?: string[]
-  args?: string[]
-  imagePullPolicy?: string
-  startupProbe?: Probe
-  readinessProbe?: Probe
-  livenessProbe?: Probe
-  restartPolicy?: string
-  resources?: { requests?: Record<string, string> }
-  volumeMounts?: { name: string; readOnly?: boolean }[]
-  volumeDevices?: { name: string }[]
-  ports?: { hostPort?: number; hostIP?: string; protocol?: string }[]
-}
-
-export interface PodAffinityTerm {
-  labelSelector?: LabelSelector
-  namespaces?: string[]
-  namespaceSelector?: LabelSelector
-  topologyKey: string
-}
-
-export interface TopologySpreadConstraint {
-  topologyKey: string
-  maxSkew: number
-  whenUnsatisfiable: string
-  labelSelector?: LabelSelector
-  matchLabelKeys?: string[]
-  minDomains?: number
-  nodeAffinityPolicy?: string
-  nodeTaintsPolicy?: string
-}
-
-export interface Toleration {
-  key?: string
-  operator?: string
-  value?: string
-  effect?: string
-  tolerationSeconds?: number
+export interface PodStatus {
+  phase?: string
+  reason?: string
+  message?: string
+  nominatedNodeName?: string
+  startTime?: string
+  podIP?: string
+  podIPs?: { ip: string }[]
+  conditions?: Condition[]
+  containerStatuses?: ContainerStatus[]
+  initContainerStatuses?: ContainerStatus[]
 }
 
 export interface Pod extends KubernetesObject {
-  spec?: {
-    nodeName?: string
-    nodeSelector?: Record<string, string>
-    affinity?: {
-      nodeAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector }
-      podAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: PodAffinityTerm[] }
-      podAntiAffinity?: { requiredDuringSchedulingIgnoredDuringExecution?: PodAffinityTerm[] }
-    }
-    topologySpreadConstraints?: TopologySpreadConstraint[]
-    schedulerName?: string
-    resourceClaims?: { name: string; resourceClaimName?: string }[]
-    overhead?: Record<string, string>
-    restartPolicy?: string
-    serviceAccountName?: string
-    imagePullSecrets?: { name: string }[]
-    priority?: number
-    preemptionPolicy?: string
-    containers?: Container[]
-    initContainers?: Container[]
-    resources?: { requests?: Record<string, string> }
-    terminationGracePeriodSeconds?: number
-    tolerations?: Toleration[]
-    volumes?: {
-      name?: string
-      emptyDir?: object
-      hostPath?: { path?: string }
-      persistentVolumeClaim?: { claimName: string; readOnly?: boolean }
-    }[]
-  }
-  status?: {
-    phase?: string
-    message?: string
-    nominatedNodeName?: string
-    startTime?: string
-    conditions?: { type: string; status: string; reason?: string; lastTransitionTime?: string }[]
-    containerStatuses?: {
-      name: string
-      containerID?: string
-      state?: { running?: { startedAt?: string }; waiting?: { reason?: string } }
-    }[]
-  }
+  spec?: PodSpec
+  status?: PodStatus
+}
+
+export type LivePod = LiveObject<Pod, 'containers'>
+
+export interface PodTemplate extends KubernetesObject {
+  template?: PodTemplateSpec
 }
 
 /** The name in the format of kubectl: namespace/name. */
@@ -114,7 +36,7 @@ export const getPodPath = ({ metadata }: KubernetesObject): string =>
   `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`
 
 export const getControllerRef = ({ metadata }: KubernetesObject): OwnerReference | undefined =>
-  ((metadata.ownerReferences ?? []) as OwnerReference[]).find((owner) => owner.controller)
+  (metadata.ownerReferences ?? []).find((owner) => owner.controller)
 
 export const isStandalone = (pod: Pod): boolean => getControllerRef(pod) === undefined
 
@@ -157,7 +79,7 @@ export const getPriority = ({ spec }: Pod): number => spec?.priority ?? 0
  * A pod's first toleration of a taint. An empty key or effect in a toleration is a wildcard.
  * Operators that compare numbers count as a match.
  */
-export const findToleration = ({ spec }: Pod, taint: Taint): Toleration | undefined =>
+export const findToleration = ({ spec }: PodTemplateSpec, taint: Taint): Toleration | undefined =>
   spec?.tolerations?.find(({ key, operator, value = '', effect }) => {
     if (key && key !== taint.key) return false
     if (effect && effect !== taint.effect) return false
@@ -166,11 +88,11 @@ export const findToleration = ({ spec }: Pod, taint: Taint): Toleration | undefi
     return !comparesValue || value === (taint.value ?? '')
   })
 
-export const tolerates = (pod: Pod, taint: Taint): boolean =>
+export const tolerates = (pod: PodTemplateSpec, taint: Taint): boolean =>
   findToleration(pod, taint) !== undefined
 
 /** Whether the nodeSelector and the required node affinity of a pod allow the node. */
-export const isNodeSelected = (node: KubernetesObject, { spec }: Pod): boolean =>
+export const isNodeSelected = (node: KubernetesObject, { spec }: PodTemplateSpec): boolean =>
   matchesLabelSelector({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
   matchesNodeSelector(
     spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
@@ -185,7 +107,7 @@ export const isPodTerminating = ({ metadata }: Pod): boolean =>
 
 export const isServing = (pod: Pod): boolean => isReady(pod) && !isPodTerminating(pod)
 
-export const listContainers = ({ spec }: Pod): Container[] => [
+export const listContainers = ({ spec }: PodTemplateSpec): Container[] => [
   ...(spec?.initContainers ?? []),
   ...(spec?.containers ?? []),
 ]

@@ -5,6 +5,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from './http.js'
 import type { KubernetesClient } from './kubernetes.js'
+import type { Secret } from './kubernetes-config.js'
 import { getObjectKey, type KubernetesObject } from './kubernetes-object.js'
 
 /**
@@ -37,7 +38,7 @@ export const readRecord = async (
   { namespace, name }: RecordLocation,
   callOptions?: CallOptions,
 ): Promise<Map<string, KubernetesObject>> => {
-  const secret = await client.find<{ data?: { objects?: string } }>(
+  const secret = await client.find<Secret>(
     `/api/v1/namespaces/${namespace}/secrets/${name}`,
     callOptions,
   )

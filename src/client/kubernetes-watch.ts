@@ -1,6 +1,6 @@
 import type { HttpClient } from './http.js'
 import { ApiError, parseApiError } from './kubernetes-error.js'
-import type { KubernetesObject, WatchEvent } from './kubernetes-object.js'
+import type { KubernetesObject, Status, WatchEvent } from './kubernetes-object.js'
 import { streamLines } from './lines.js'
 
 export interface WatchOptions {
@@ -53,10 +53,7 @@ export async function* watchObjects<T = KubernetesObject>(
   }
 
   for await (const line of lines) {
-    const event = JSON.parse(line) as {
-      type: string
-      object: T & { code?: number; reason?: string; message?: string }
-    }
+    const event = JSON.parse(line) as { type: string; object: T & Status }
     if (event.type === 'ERROR') {
       const { code = 500, reason = 'Unknown', message = '' } = event.object
       throw new ApiError(code, reason, message, http.endpoint, `watch ${path}`)

@@ -1,6 +1,7 @@
 import type { PeerCertificate } from 'node:tls'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { type CallOptions, HttpClient, type HttpResponse } from './http.js'
+import type { ApiResourceList } from './kubernetes-discovery.js'
 import { ApiError, parseApiError, parseJsonResponse } from './kubernetes-error.js'
 import { type ListOptions, listObjects } from './kubernetes-list.js'
 import {
@@ -312,9 +313,7 @@ export class KubernetesClient {
     const cachedResource = this.#discovered.get(id)
     if (cachedResource) return cachedResource
 
-    const response = await this.get<{
-      resources: { name: string; kind: string; namespaced: boolean }[]
-    }>(getApiGroupPath(apiVersion), options)
+    const response = await this.get<ApiResourceList>(getApiGroupPath(apiVersion), options)
     const match = response.resources.find(
       (candidate) => candidate.kind === kind && !candidate.name.includes('/'),
     )

@@ -1,18 +1,11 @@
 // Parses Kubernetes manifests with kubectl's YAML rules, so that they yield the same objects.
 
 import { type Document, type ScalarTag, visit } from 'yaml'
+import type { KubernetesObject } from '../model/kubernetes-object.js'
 import { parseLooseDocuments } from './loose-yaml.js'
 
-/** A Kubernetes object in a manifest, with the fields that all kinds have. */
-export interface ManifestObject {
-  apiVersion: string
-  kind: string
-  metadata: { name: string; namespace?: string; [field: string]: unknown }
-  [field: string]: unknown
-}
-
-const isManifestObject = (value: unknown): value is ManifestObject => {
-  const { apiVersion, kind, metadata } = (value ?? {}) as Partial<ManifestObject>
+const isManifestObject = (value: unknown): value is KubernetesObject => {
+  const { apiVersion, kind, metadata } = (value ?? {}) as Partial<KubernetesObject>
   return (
     typeof apiVersion === 'string' && typeof kind === 'string' && typeof metadata?.name === 'string'
   )
@@ -90,7 +83,7 @@ const parseItems = (text: string): unknown[][] =>
 export const parseManifestObjects = (
   text: string,
   { mayBeEmpty = false } = {},
-): ManifestObject[] => {
+): KubernetesObject[] => {
   const objects = parseItems(text).flatMap((items, i) => {
     if (!items.every(isManifestObject)) {
       throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
@@ -106,14 +99,14 @@ export const parseManifestObjects = (
  * Accepts an add-on whose objects are all commented out, but rejects a blank file, which is more
  * likely the output of a failed command.
  */
-export const parseAddonObjects = (text: string): ManifestObject[] =>
+export const parseAddonObjects = (text: string): KubernetesObject[] =>
   parseManifestObjects(text, { mayBeEmpty: text.trim() !== '' })
 
 /**
  * Parses the named objects of a rendered chart and fills in the default namespace. Cluster-scoped
  * objects get it too, and the client ignores it.
  */
-export const parseChartObjects = (text: string, namespace: string): ManifestObject[] =>
+export const parseChartObjects = (text: string, namespace: string): KubernetesObject[] =>
   parseItems(text)
     .flat()
     .filter(isManifestObject)

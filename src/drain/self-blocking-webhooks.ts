@@ -1,10 +1,11 @@
 // Detects a deadlock before a drain: a pod is the only backend of an admission webhook that must
 // also admit the pod's replacement.
 
+import type { Webhook, WebhookConfiguration } from '../client/kubernetes-extension.js'
+import type { Service } from '../client/kubernetes-network.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import { isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
 import { matchesLabelSelector } from '../client/kubernetes-selector.js'
-import type { Webhook } from '../impact/objects.js'
 import { failsClosed, hasMatchConditions, interceptsNewPods } from '../impact/webhooks.js'
 import type { NodeClient } from './access.js'
 
@@ -27,7 +28,7 @@ const blocksReplacement = async (
   if (!matchesLabelSelector(objectSelector, labels)) return false
 
   const namespacePath = `/api/v1/namespaces/${namespace}`
-  const service = await client.find<{ spec?: { selector?: Record<string, string> } }>(
+  const service = await client.find<Service>(
     `${namespacePath}/services/${clientConfig.service.name}`,
   )
   const matchLabels = service?.spec?.selector
@@ -56,7 +57,7 @@ export const createBlockingWebhookFinder = async (
 ): Promise<(client: NodeClient, pod: Pod) => Promise<string | undefined>> => {
   const lists = await Promise.all(
     ['mutating', 'validating'].map((kind) =>
-      client.list<KubernetesObject & { webhooks?: Webhook[] }>(
+      client.list<WebhookConfiguration>(
         `/apis/admissionregistration.k8s.io/v1/${kind}webhookconfigurations`,
       ),
     ),

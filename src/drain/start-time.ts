@@ -1,12 +1,8 @@
 // How long a pod may take to become ready, by its own spec.
 
+import type { Container } from '../client/kubernetes-container.js'
 import { isReady } from '../client/kubernetes-object.js'
-import {
-  type Container,
-  isPodTerminating,
-  listContainers,
-  type Pod,
-} from '../client/kubernetes-pod.js'
+import { isPodTerminating, listContainers, type Pod } from '../client/kubernetes-pod.js'
 
 /** Every pod gets this time, in addition to what its probes declare. */
 export const baseStartMs = 180_000

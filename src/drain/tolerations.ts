@@ -2,13 +2,8 @@
 // soon after the node has become NotReady, and their replacements would start without their data.
 
 import { discardError } from '../base/trace.js'
-import {
-  getPodPath,
-  isPodTerminating,
-  type Pod,
-  podName,
-  type Toleration,
-} from '../client/kubernetes-pod.js'
+import { getPodPath, isPodTerminating, type Pod, podName } from '../client/kubernetes-pod.js'
+import type { Toleration } from '../client/kubernetes-pod-spec.js'
 import type { NodeClient } from './access.js'
 import { listPodsOnNode } from './pods.js'
 

@@ -1,24 +1,12 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
-import {
-  listContainers,
-  listVolumeClaims,
-  type OwnerReference,
-  type Pod,
-} from '../client/kubernetes-pod.js'
+import { listContainers, listVolumeClaims, type Pod } from '../client/kubernetes-pod.js'
+import type { Volume } from '../client/kubernetes-pod-spec.js'
 import type { NodeSelector } from '../client/kubernetes-selector.js'
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  VolumeAttachment,
+} from '../client/kubernetes-storage.js'
 import type { NodeClient } from './access.js'
-
-interface VolumeAttachment extends KubernetesObject {
-  spec: { nodeName: string; source: { persistentVolumeName?: string } }
-}
-
-interface VolumeClaim extends KubernetesObject {
-  spec?: { volumeName?: string; accessModes?: string[] }
-}
-
-interface Volume extends KubernetesObject {
-  spec?: { local?: object; hostPath?: { path: string }; nodeAffinity?: { required?: NodeSelector } }
-}
 
 /** A PersistentVolumeClaim whose volume can be used only on some nodes. */
 export interface PinnedVolume {
@@ -51,7 +39,9 @@ export const listAttachedVolumes = async (
   if (volumeNames.length === 0) return []
 
   const claimPaths = stayingPods.flatMap(listVolumeClaims).map(claimPath)
-  const claims = await Promise.all(claimPaths.map((path) => client.find<VolumeClaim>(path)))
+  const claims = await Promise.all(
+    claimPaths.map((path) => client.find<PersistentVolumeClaim>(path)),
+  )
   const volumesInUse = claims.map((claim) => claim?.spec?.volumeName)
 
   return volumeNames.filter((name) => !volumesInUse.includes(name))
@@ -68,8 +58,8 @@ export interface BoundClaim {
   isLocal: boolean
 }
 
-const isEphemeral = ({ metadata }: VolumeClaim): boolean =>
-  ((metadata.ownerReferences ?? []) as OwnerReference[]).some(({ kind }) => kind === 'Pod')
+const isEphemeral = ({ metadata }: PersistentVolumeClaim): boolean =>
+  (metadata.ownerReferences ?? []).some(({ kind }) => kind === 'Pod')
 
 const isZonal = ({ nodeSelectorTerms }: NodeSelector): boolean =>
   nodeSelectorTerms.every(({ matchExpressions = [], matchFields = [] }) =>
@@ -79,11 +69,11 @@ const isZonal = ({ nodeSelectorTerms }: NodeSelector): boolean =>
 /** The claims by namespace/name, whether or not a pod uses them now. */
 export const readBoundClaims = async (client: NodeClient): Promise<Map<string, BoundClaim>> => {
   const claims = new Map<string, BoundClaim>()
-  const volumes = await client.list<Volume>('/api/v1/persistentvolumes')
+  const volumes = await client.list<PersistentVolume>('/api/v1/persistentvolumes')
   if (volumes.items.length === 0) return claims
 
   const specsByVolume = new Map(volumes.items.map(({ metadata, spec }) => [metadata.name, spec]))
-  const { items } = await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')
+  const { items } = await client.list<PersistentVolumeClaim>('/api/v1/persistentvolumeclaims')
 
   for (const { metadata, spec } of items.filter((claim) => !isEphemeral(claim))) {
     const volume = specsByVolume.get(spec?.volumeName ?? '')
@@ -115,9 +105,7 @@ const isMountedWritable = (pod: Pod, volumeName: string | undefined): boolean =>
       volumeDevices.some(({ name }) => name === volumeName),
   )
 
-type PodVolume = NonNullable<NonNullable<Pod['spec']>['volumes']>[number]
-
-export const listWritableVolumes = (pod: Pod): PodVolume[] =>
+export const listWritableVolumes = (pod: Pod): Volume[] =>
   (pod.spec?.volumes ?? []).filter(
     (volume) => !volume.persistentVolumeClaim?.readOnly && isMountedWritable(pod, volume.name),
   )

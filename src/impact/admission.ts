@@ -1,6 +1,6 @@
+import type { Webhook } from '../client/kubernetes-extension.js'
 import type { Pod } from '../client/kubernetes-pod.js'
 import type { Failure } from './failure.js'
-import type { Webhook } from './objects.js'
 import type { Recovery } from './report.js'
 import type { ServiceEndpoints } from './services.js'
 import { hasMatchConditions, interceptsNewPods, selectsPod } from './webhooks.js'

@@ -1,9 +1,9 @@
 // The functions of the cluster that depend on lost pods.
 
+import type { Webhook } from '../client/kubernetes-extension.js'
 import type { Component, ComponentName } from './control-plane.js'
 import type { Failure } from './failure.js'
 import { type HintContext, suggestSpreading } from './hints.js'
-import type { Webhook } from './objects.js'
 import { compareLosses } from './ranking.js'
 import type { ClusterFunctionImpact, Recovery } from './report.js'
 import { formatService, type ServiceEndpoints } from './services.js'

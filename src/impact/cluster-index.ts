@@ -1,13 +1,14 @@
 // Indexes the objects of a cluster once, for the predictions of all its failure domains.
 
 import { groupBy } from '../base/group-by.js'
+import type { ApiService, Webhook } from '../client/kubernetes-extension.js'
 import type { Node } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { isFinished, isServing, type Pod } from '../client/kubernetes-pod.js'
 import { type Component, listComponents } from './control-plane.js'
 import { EvictionSchedule } from './eviction.js'
 import { findLifecycleSettings, type LifecycleSettings } from './lifecycle-settings.js'
-import type { ApiService, ClusterObjects, Webhook } from './objects.js'
+import type { ClusterObjects } from './objects.js'
 import { listMatchingPods } from './scheduler/pod-index.js'
 import { Snapshot } from './scheduler/snapshot.js'
 import { type ServiceEndpoints, ServiceIndex } from './services.js'

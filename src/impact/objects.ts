@@ -1,69 +1,18 @@
-// The input of a prediction. Each type lists the fields that are used, so a reader may drop the
-// others. Of `metadata`, these are name, namespace, labels, ownerReferences, deletionTimestamp, and
-// the annotation kubernetes.io/config.mirror.
+// The input of a prediction. The objects have only the fields that read-fields.ts keeps. Of
+// `metadata`, these are name, namespace, labels, ownerReferences, deletionTimestamp, and the
+// annotation kubernetes.io/config.mirror.
 
+import type { Controller } from '../client/kubernetes-controller.js'
+import type { ApiService, WebhookConfiguration } from '../client/kubernetes-extension.js'
+import type { Namespace } from '../client/kubernetes-namespace.js'
+import type { Service } from '../client/kubernetes-network.js'
 import type { Node } from '../client/kubernetes-node.js'
-import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Pod } from '../client/kubernetes-pod.js'
-import type { LabelSelector, NodeSelector } from '../client/kubernetes-selector.js'
-
-/** Items of a list have neither `apiVersion` nor `kind`. */
-export type ListItem = Pick<KubernetesObject, 'metadata'>
-
-export interface Service extends ListItem {
-  spec?: {
-    type?: string
-    selector?: Record<string, string>
-  }
-}
-
-/** A Deployment or a StatefulSet. */
-export interface Controller extends ListItem {
-  spec?: { template?: { spec?: { nodeName?: string } } }
-}
-
-export interface PersistentVolumeClaim extends ListItem {
-  spec?: { volumeName?: string }
-}
-
-export interface PersistentVolume extends ListItem {
-  spec?: {
-    accessModes?: string[]
-    nodeAffinity?: { required?: NodeSelector }
-    csi?: { driver: string }
-    local?: object
-    hostPath?: object
-    iscsi?: object
-    fc?: object
-  }
-}
-
-export interface VolumeAttachment extends ListItem {
-  spec: { nodeName: string; source: { persistentVolumeName?: string } }
-}
-
-export interface ServiceReference {
-  namespace: string
-  name: string
-}
-
-export interface Webhook {
-  name: string
-  failurePolicy?: string
-  clientConfig: { service?: ServiceReference }
-  rules?: { operations?: string[]; apiGroups?: string[]; resources?: string[]; scope?: string }[]
-  namespaceSelector?: LabelSelector
-  objectSelector?: LabelSelector
-  matchConditions?: unknown[]
-}
-
-export interface WebhookConfiguration extends ListItem {
-  webhooks?: Webhook[]
-}
-
-export interface ApiService extends ListItem {
-  spec?: { service?: ServiceReference | null }
-}
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  VolumeAttachment,
+} from '../client/kubernetes-storage.js'
 
 /** The objects of a cluster, from all namespaces. A kind is absent if it could not be read. */
 export interface ClusterObjects {
@@ -82,7 +31,7 @@ export interface ClusterObjects {
    */
   pods?: readonly Pod[]
   /** /api/v1/namespaces, for their labels. */
-  namespaces?: readonly ListItem[]
+  namespaces?: readonly Namespace[]
   /** /api/v1/services */
   services?: readonly Service[]
   /** /apis/apps/v1/deployments */

@@ -2,8 +2,9 @@
 // they arrive, because they are large, and can hold secrets: environment variables, arguments,
 // annotations, and the attributes of volumes.
 
+import type { Container } from '../client/kubernetes-container.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import type { Container, Pod } from '../client/kubernetes-pod.js'
+import type { Pod } from '../client/kubernetes-pod.js'
 
 /**
  * `true` keeps a value whole. An object keeps only the fields that it lists, so `{}` keeps only the

@@ -1,8 +1,9 @@
 // Finds the ready endpoints of Services from their selectors.
 
 import { getOrCreate } from '../base/get-or-create.js'
+import type { ServiceReference } from '../client/kubernetes-extension.js'
+import type { Service } from '../client/kubernetes-network.js'
 import type { Pod } from '../client/kubernetes-pod.js'
-import type { Service, ServiceReference } from './objects.js'
 import { listMatchingPods, type PodIndex } from './scheduler/pod-index.js'
 
 export interface ServiceEndpoints extends ServiceReference {

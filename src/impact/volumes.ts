@@ -3,7 +3,8 @@
 import { groupBy } from '../base/group-by.js'
 import { zoneLabels } from '../client/kubernetes-node.js'
 import type { NodeSelector, Requirement } from '../client/kubernetes-selector.js'
-import type { ClusterObjects, PersistentVolume } from './objects.js'
+import type { PersistentVolume } from '../client/kubernetes-storage.js'
+import type { ClusterObjects } from './objects.js'
 import type { VolumeTopology } from './scheduler/node-filters.js'
 
 export interface ClaimedVolume {

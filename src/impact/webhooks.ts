@@ -1,8 +1,8 @@
 // Which requests the API server rejects while an admission webhook is down.
 
+import type { Webhook } from '../client/kubernetes-extension.js'
 import type { Pod } from '../client/kubernetes-pod.js'
 import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
-import type { Webhook } from './objects.js'
 
 const nameLabel = 'kubernetes.io/metadata.name'
 

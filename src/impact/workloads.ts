@@ -1,13 +1,14 @@
 // Groups pods by the object that users know them by, and tells what replaces them.
 
 import { getOrCreate } from '../base/get-or-create.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import {
   getApplicationRef,
   getControllerRef,
   isMirrorPod,
   type Pod,
 } from '../client/kubernetes-pod.js'
-import type { ClusterObjects, Controller } from './objects.js'
+import type { ClusterObjects } from './objects.js'
 import type { WorkloadReference } from './report.js'
 
 export type ControllerType =

@@ -1,30 +1,11 @@
 // Reduces Kubernetes Nodes, Pods and Leases to the facts that health checks read.
 
-import { outOfServiceKey } from '../client/kubernetes-node.js'
-import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import type { Lease } from '../client/kubernetes-lease.js'
+import { type Node, outOfServiceKey } from '../client/kubernetes-node.js'
+import { isReady } from '../client/kubernetes-object.js'
+import type { Pod, PodStatus } from '../client/kubernetes-pod.js'
+import type { Condition } from '../model/kubernetes-object.js'
 import type { LeaseFacts, NodeFacts, PodFacts } from '../model/observed.js'
-
-interface Condition {
-  type?: string
-  status?: string
-  reason?: string
-  message?: string
-}
-
-interface NodeObject extends KubernetesObject {
-  spec?: {
-    podCIDR?: string
-    podCIDRs?: string[]
-    providerID?: string
-    unschedulable?: boolean
-    taints?: { key: string; effect: string }[]
-  }
-  status?: {
-    conditions?: Condition[]
-    addresses?: { type?: string; address?: string }[]
-    nodeInfo?: { kubeletVersion?: string }
-  }
-}
 
 /** Taints that Kubernetes and quorate set while a node is unhealthy or in maintenance. */
 const transientTaint = /^(node\.kubernetes\.io|quorate\.dev)\//
@@ -39,8 +20,8 @@ const getNodeNotReadyReason = (readyCondition: Condition | undefined): string =>
 }
 
 /** Extracts the facts that checks need from a Node. Missing fields stay missing. */
-export const toNodeFacts = (object: KubernetesObject): NodeFacts => {
-  const { metadata, spec = {}, status = {} } = object as NodeObject
+export const toNodeFacts = (object: Node): NodeFacts => {
+  const { metadata, spec = {}, status = {} } = object
   const readyCondition = status.conditions?.find((condition) => condition.type === 'Ready')
   const zone = metadata.labels?.['topology.kubernetes.io/zone']
   const internalIp = status.addresses?.find((address) => address.type === 'InternalIP')?.address
@@ -72,25 +53,7 @@ export const toNodeFacts = (object: KubernetesObject): NodeFacts => {
   }
 }
 
-interface ContainerStatus {
-  restartCount?: number
-  state?: { waiting?: { reason?: string }; terminated?: { reason?: string } }
-}
-
-interface PodObject extends KubernetesObject {
-  spec?: { nodeName?: string; containers?: { image?: string }[] }
-  status?: {
-    phase?: string
-    reason?: string
-    podIP?: string
-    podIPs?: { ip: string }[]
-    conditions?: Condition[]
-    containerStatuses?: ContainerStatus[]
-    initContainerStatuses?: ContainerStatus[]
-  }
-}
-
-const getPodNotReadyReason = (status: NonNullable<PodObject['status']>): string => {
+const getPodNotReadyReason = (status: PodStatus): string => {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
   const containerReason = containers
     .map((container) => container.state?.waiting?.reason ?? container.state?.terminated?.reason)
@@ -102,8 +65,8 @@ const getPodNotReadyReason = (status: NonNullable<PodObject['status']>): string 
   return containerReason ?? status.reason ?? failedCondition?.reason ?? ''
 }
 
-export const toPodFacts = (object: KubernetesObject): PodFacts => {
-  const { metadata, spec = {}, status = {} } = object as PodObject
+export const toPodFacts = (object: Pod): PodFacts => {
+  const { metadata, spec = {}, status = {} } = object
 
   // A pod that is being deleted may still appear to be ready, but it must not count.
   const isTerminating = metadata.deletionTimestamp !== undefined
@@ -132,18 +95,9 @@ export const toPodFacts = (object: KubernetesObject): PodFacts => {
   }
 }
 
-interface LeaseObject extends KubernetesObject {
-  spec?: {
-    holderIdentity?: string
-    leaseDurationSeconds?: number
-    renewTime?: string
-    leaseTransitions?: number
-  }
-}
-
 /** `nowMs` is this computer's clock. `renewTime` is from the clock of the holder. */
-export const toLeaseFacts = (object: KubernetesObject, nowMs: number): LeaseFacts => {
-  const { metadata, spec = {} } = object as LeaseObject
+export const toLeaseFacts = (object: Lease, nowMs: number): LeaseFacts => {
+  const { metadata, spec = {} } = object
   const renewedAtMs = Date.parse(spec.renewTime ?? '')
   return {
     name: metadata.name,

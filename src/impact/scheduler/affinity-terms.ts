@@ -1,9 +1,10 @@
 // Resolves the required pod affinity and anti-affinity terms of pods to queries.
 
 import { getOrCreate } from '../../base/get-or-create.js'
-import type { Pod, PodAffinityTerm } from '../../client/kubernetes-pod.js'
+import type { Namespace } from '../../client/kubernetes-namespace.js'
+import type { Pod } from '../../client/kubernetes-pod.js'
+import type { PodAffinityTerm } from '../../client/kubernetes-pod-spec.js'
 import { type LabelSelector, matchesLabelSelector } from '../../client/kubernetes-selector.js'
-import type { ListItem } from '../objects.js'
 import type { CountQuery } from './pod-counts.js'
 import type { Bucket, PodIndex, PodQuery } from './pod-index.js'
 
@@ -48,7 +49,7 @@ export class AffinityTerms {
   constructor(
     private readonly index: PodIndex,
     pods: readonly Pod[],
-    private readonly namespaces: readonly ListItem[] | undefined,
+    private readonly namespaces: readonly Namespace[] | undefined,
   ) {
     for (const pod of pods) {
       for (const term of this.listAntiAffinity(pod)) term.owners.push(pod)

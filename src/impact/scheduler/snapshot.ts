@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../base/get-or-create.js'
 import { groupBy } from '../../base/group-by.js'
+import type { Namespace } from '../../client/kubernetes-namespace.js'
 import { isNodeUnreachable, type Node } from '../../client/kubernetes-node.js'
 import {
   getPriority,
@@ -8,7 +9,6 @@ import {
   listVolumeClaims,
   type Pod,
 } from '../../client/kubernetes-pod.js'
-import type { ListItem } from '../objects.js'
 import { AffinityTerms } from './affinity-terms.js'
 import { type Demand, NodeCapacity } from './capacity.js'
 import {
@@ -29,7 +29,7 @@ export interface SchedulingObjects {
   pods: readonly Pod[]
   volumes: readonly VolumeTopology[]
   /** Without them, affinity terms with a namespace selector rule out no node. */
-  namespaces?: readonly ListItem[] | undefined
+  namespaces?: readonly Namespace[] | undefined
 }
 
 /** The cluster as it is, indexed for the scheduler. Any number of simulations can share it. */

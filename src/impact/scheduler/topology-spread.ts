@@ -1,7 +1,8 @@
 // The scheduler's filter PodTopologySpread. By default it ignores taints, so a lost or cordoned
 // node remains a domain, and an empty one: terminating pods do not count.
 
-import type { Pod, TopologySpreadConstraint } from '../../client/kubernetes-pod.js'
+import type { Pod } from '../../client/kubernetes-pod.js'
+import type { TopologySpreadConstraint } from '../../client/kubernetes-pod-spec.js'
 import type { LabelSelector } from '../../client/kubernetes-selector.js'
 import { isEmptySelector } from './affinity-terms.js'
 import {

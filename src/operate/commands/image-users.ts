@@ -1,31 +1,19 @@
 // Finds the objects that need a loaded image: pods, and workloads that may still create pods.
 
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
 import {
-  type Container,
   getApplicationName,
   getControllerRef,
+  type Pod,
+  type PodTemplate,
 } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import type { LoadedImage } from '../../image/loaded.js'
 import { isDigest, nameByDigest, normalizeImageName } from '../../image/reference.js'
 import { type Problem, problem } from '../../model/problem.js'
 
-interface PodSpec {
-  containers?: (Container & { image?: string })[]
-  initContainers?: (Container & { image?: string })[]
-  volumes?: { image?: { reference?: string }; persistentVolumeClaim?: { claimName: string } }[]
-}
-
-interface TemplateHolder {
-  template?: { spec?: PodSpec }
-}
-
 /** A pod, or an object with a pod template. */
-interface PodSource extends KubernetesObject, TemplateHolder {
-  spec?: PodSpec & TemplateHolder & { replicas?: number; jobTemplate?: { spec?: TemplateHolder } }
-  status?: { phase?: string; conditions?: { type: string; status: string }[] }
-}
+type PodSource = Pod & Controller & PodTemplate
 
 interface ImageUser {
   /** Kind namespace/name. */

@@ -5,10 +5,10 @@ import { mapWithConcurrency } from '../../base/concurrency.js'
 import { groupBy } from '../../base/group-by.js'
 import { type Memo, memo } from '../../base/memo.js'
 import { discardError } from '../../base/trace.js'
+import type { Container } from '../../client/kubernetes-container.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
 import type { Node } from '../../client/kubernetes-node.js'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import {
-  type Container,
   getApplicationName,
   getApplicationRef,
   listContainers,
@@ -79,10 +79,6 @@ const getSharedState = (ctx: StepContext): SharedState => {
   const state = statesByContext.get(ctx) ?? { listImages: createImageLister(ctx) }
   statesByContext.set(ctx, state)
   return state
-}
-
-interface Controller extends KubernetesObject {
-  spec: { template?: Pod; updateStrategy?: { type?: string } }
 }
 
 /** The containers that another node has to start after the pod's eviction. */

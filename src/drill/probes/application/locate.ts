@@ -3,19 +3,10 @@
 
 import { isIPv4 } from 'node:net'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { Service } from '../../../client/kubernetes-network.js'
+import type { KubernetesList } from '../../../client/kubernetes-object.js'
 import { type Cluster, workers } from '../../../model/cluster.js'
 import { invalidProbe, type Probe } from './probe.js'
-
-export interface Service extends KubernetesObject {
-  spec?: {
-    clusterIP?: string
-    selector?: Record<string, string>
-    externalIPs?: string[]
-    ports?: { port: number; nodePort?: number; protocol?: string }[]
-  }
-  status?: { loadBalancer?: { ingress?: { ip?: string }[] } }
-}
 
 /** A probe with what the cluster knows about its address. */
 export interface LocatedProbe extends Probe {
@@ -39,10 +30,7 @@ const findService = async (
   let continueToken = ''
   do {
     const path = `/api/v1/services?limit=${pageSize}&continue=${encodeURIComponent(continueToken)}`
-    const { items, metadata } = await client.get<{
-      items: Service[]
-      metadata: { continue?: string }
-    }>(path)
+    const { items, metadata } = await client.get<KubernetesList<Service>>(path)
     const service = items.find(matches)
     if (service) return service
 

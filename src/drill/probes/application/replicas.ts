@@ -2,38 +2,19 @@
 // report can explain the application's outages.
 
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { isReady, type KubernetesObject } from '../../../client/kubernetes-object.js'
+import { isReady } from '../../../client/kubernetes-object.js'
+import type { LivePod, Pod } from '../../../client/kubernetes-pod.js'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../client/kubernetes-storage.js'
 import { wouldFastFailoverHelp } from '../../../features/fast-failover/probes.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
 import { formatServiceName, type LocatedProbe } from './locate.js'
 
-interface Pod extends KubernetesObject {
-  spec: {
-    nodeName?: string
-    containers: { readinessProbe?: unknown }[]
-    volumes?: { persistentVolumeClaim?: { claimName: string } }[]
-  }
-  status?: {
-    phase?: string
-    conditions?: { type?: string; status?: string }[]
-    containerStatuses?: { state?: { waiting?: { reason?: string } } }[]
-  }
-}
-
-interface Volume {
-  spec?: {
-    local?: unknown
-    hostPath?: unknown
-    nodeAffinity?: { required?: { nodeSelectorTerms: { matchExpressions?: { key: string }[] }[] } }
-  }
-}
-
 /**
  * Whether a PersistentVolume is tied to one node. Local disk drivers do that with their own node
  * label, such as topology.topolvm.io/node, so only the label's suffix is matched.
  */
-const isNodeLocalVolume = ({ spec }: Volume): boolean => {
+const isNodeLocalVolume = ({ spec }: PersistentVolume): boolean => {
   const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
   const isPinnedToNode = terms.some(({ matchExpressions = [] }) =>
     matchExpressions.some(({ key }) => /\/(hostname|node|nodename)$/.test(key)),
@@ -44,17 +25,17 @@ const isNodeLocalVolume = ({ spec }: Volume): boolean => {
 
 const findLocalVolume = async (
   client: KubernetesClient,
-  { metadata, spec }: Pod,
+  { metadata, spec }: LivePod,
 ): Promise<string | undefined> => {
   for (const { persistentVolumeClaim: claim } of spec.volumes ?? []) {
     if (!claim) continue
 
     const path = `/api/v1/namespaces/${metadata.namespace}/persistentvolumeclaims/${claim.claimName}`
-    const pvc = await client.find<{ spec?: { volumeName?: string } }>(path)
+    const pvc = await client.find<PersistentVolumeClaim>(path)
     const name = pvc?.spec?.volumeName
     if (name === undefined) continue
 
-    const volume = await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
+    const volume = await client.find<PersistentVolume>(`/api/v1/persistentvolumes/${name}`)
     if (volume && isNodeLocalVolume(volume)) return name
   }
 
@@ -64,7 +45,7 @@ const findLocalVolume = async (
 const observeReplica = async (
   client: KubernetesClient,
   cluster: Cluster,
-  pod: Pod,
+  pod: LivePod,
 ): Promise<Replica> => {
   const { nodeName: machine, containers } = pod.spec
   const zone = cluster.machines.find(({ name }) => name === machine)?.zone
@@ -107,7 +88,7 @@ export const observeApplication = async (
   if (!service || labels.length === 0) return facts
 
   const labelSelector = labels.map(([key, value]) => `${key}=${value}`).join(',')
-  const { items } = await client.list<Pod>(
+  const { items } = await client.list<LivePod>(
     `/api/v1/namespaces/${service.metadata.namespace}/pods`,
     { labelSelector },
   )
