@@ -1,6 +1,8 @@
 // Matches the processes of a host with the systemd units and static pods that start them.
 
 import { posix } from 'node:path'
+import type { VolumeMount } from '../client/kubernetes-container.js'
+import type { Volume } from '../client/kubernetes-pod-spec.js'
 import { parseYamlOrUndefined } from '../doctor/live/topology.js'
 import {
   type DiscoveredComponent,
@@ -81,13 +83,6 @@ interface StaticPod {
   mounts: [string, string][]
 }
 
-type VolumeOrMount = {
-  name?: string
-  mountPath?: string
-  subPath?: string
-  hostPath?: { path?: string }
-}
-
 const toList = <T>(value: unknown): T[] =>
   Array.isArray(value) ? value.filter((item) => item !== null) : []
 
@@ -101,9 +96,9 @@ const parseStaticPods = ({ path, text }: DiscoveredFile): StaticPod[] => {
       )
       const program = discoveredComponents.find((candidate) => names.includes(candidate))
 
-      const mounts = toList<VolumeOrMount>(volumeMounts).flatMap(
+      const mounts = toList<Partial<VolumeMount>>(volumeMounts).flatMap(
         ({ name, mountPath, subPath = '' }): [string, string][] => {
-          const volume = toList<VolumeOrMount>(spec.volumes).find(
+          const volume = toList<Partial<Volume>>(spec.volumes).find(
             (candidate) => candidate.name === name,
           )
           const hostPath = volume?.hostPath?.path

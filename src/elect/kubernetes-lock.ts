@@ -2,6 +2,7 @@ import { type Instant, readClock } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
 import { HttpClient, type HttpResponse } from '../client/http.js'
 import { ApiError, parseApiError, parseJsonResponse } from '../client/kubernetes-error.js'
+import type { Lease } from '../client/kubernetes-lease.js'
 import { streamLines } from '../client/lines.js'
 import type { Dial, TlsSource } from '../client/transport.js'
 import { getMsBetween } from './clock.js'
@@ -11,7 +12,6 @@ import {
   buildRenewedLease,
   getFencingToken,
   isReleased,
-  type LeaseObject,
   parseLeaseHolder,
 } from './lease-record.js'
 import type { ElectionCandidate, Holder, Lock, Term } from './lock.js'
@@ -33,7 +33,7 @@ export interface KubernetesLockOptions {
 }
 
 interface LeaseTerm extends Term {
-  lease: LeaseObject
+  lease: Lease
 }
 
 const isConflict = (error: unknown): boolean => error instanceof ApiError && error.status === 409
@@ -53,7 +53,7 @@ export class KubernetesLock implements Lock {
   readonly #requestTimeoutMs: number
   /** The last observed state of the Lease, and when that state was first seen. */
   #observation:
-    | { lease: LeaseObject | undefined; version: string; at: Instant; holder: Holder | undefined }
+    | { lease: Lease | undefined; version: string; at: Instant; holder: Holder | undefined }
     | undefined
 
   constructor(options: KubernetesLockOptions) {
@@ -104,11 +104,11 @@ export class KubernetesLock implements Lock {
 
   async #write(
     method: 'POST' | 'PUT',
-    lease: LeaseObject,
+    lease: Lease,
     deadlineMs = this.#requestTimeoutMs,
-  ): Promise<LeaseObject> {
+  ): Promise<Lease> {
     const path = `${method === 'POST' ? this.#collection : this.#path}?fieldManager=quorate-elect`
-    return parseJsonResponse<LeaseObject>(
+    return parseJsonResponse<Lease>(
       await this.#request(method, path, deadlineMs, lease),
       this.endpoint,
       `${method} ${this.#path}`,
@@ -116,10 +116,10 @@ export class KubernetesLock implements Lock {
   }
 
   /** Reads the current state. Without a resourceVersion, the server makes a quorum read. */
-  async #readLease(deadlineMs = this.#requestTimeoutMs): Promise<LeaseObject | undefined> {
+  async #readLease(deadlineMs = this.#requestTimeoutMs): Promise<Lease | undefined> {
     const response = await this.#request('GET', this.#path, deadlineMs)
     try {
-      return parseJsonResponse<LeaseObject>(response, this.endpoint, `GET ${this.#path}`)
+      return parseJsonResponse<Lease>(response, this.endpoint, `GET ${this.#path}`)
     } catch (error) {
       if (isNotFound(error)) return discardError(error)
       throw error
@@ -131,7 +131,7 @@ export class KubernetesLock implements Lock {
   }
 
   /** Records an observation of the Lease. Returns its holder and the time until it expires. */
-  #observe(lease: LeaseObject | undefined): { holder: Holder | undefined; leftMs: number } {
+  #observe(lease: Lease | undefined): { holder: Holder | undefined; leftMs: number } {
     const version = lease ? `${lease.metadata.uid} ${lease.metadata.resourceVersion}` : ''
     const now = readClock()
     if (this.#observation?.version !== version) {
@@ -205,10 +205,7 @@ export class KubernetesLock implements Lock {
             throw parseApiError(stream.status, line, this.endpoint, `watch ${this.#path}`)
           }
 
-          const event = JSON.parse(line) as {
-            type: string
-            object: LeaseObject & { code?: number; message?: string }
-          }
+          const event = JSON.parse(line) as { type: string; object: Lease }
 
           // The version is too old, or the server shuts down: list again.
           if (event.type === 'ERROR') return
@@ -294,7 +291,7 @@ export class KubernetesLock implements Lock {
     }
   }
 
-  #isHeldByThisProcess(lease: LeaseObject): boolean {
+  #isHeldByThisProcess(lease: Lease): boolean {
     return parseLeaseHolder(lease)?.instance === this.#options.claimant.instance
   }
 

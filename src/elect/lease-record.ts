@@ -1,20 +1,10 @@
 // Builds and parses the Lease objects of `KubernetesLock`. Annotations add the holder's unique
 // instance id and its fencing token to the standard fields.
 
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import type { Lease } from '../client/kubernetes-lease.js'
+import type { ObjectMeta } from '../model/kubernetes-object.js'
 import { problemError } from '../model/problem.js'
 import type { ElectionCandidate, Holder } from './lock.js'
-
-export interface LeaseObject extends KubernetesObject {
-  spec?: {
-    holderIdentity?: string
-    leaseDurationSeconds?: number
-    acquireTime?: string
-    renewTime?: string
-    leaseTransitions?: number
-    [field: string]: unknown
-  }
-}
 
 export const instanceAnnotation = 'quorate.dev/instance'
 export const tokenAnnotation = 'quorate.dev/fencing-token'
@@ -23,7 +13,7 @@ export const tokenAnnotation = 'quorate.dev/fencing-token'
 const formatMicroTime = (now: Date): string => now.toISOString().replace('Z', '000Z')
 
 /** Returns undefined if the Lease has no holder, for example after a release. */
-export const parseLeaseHolder = (lease: LeaseObject | undefined): Holder | undefined => {
+export const parseLeaseHolder = (lease: Lease | undefined): Holder | undefined => {
   const { holderIdentity, acquireTime, leaseDurationSeconds } = lease?.spec ?? {}
   if (!lease || !holderIdentity) return undefined
 
@@ -41,15 +31,15 @@ export const parseLeaseHolder = (lease: LeaseObject | undefined): Holder | undef
 }
 
 const withAnnotations = (
-  lease: LeaseObject,
+  lease: Lease,
   annotations: Record<string, string | undefined>,
-): LeaseObject['metadata'] => {
+): ObjectMeta => {
   const { managedFields: _, ...metadata } = lease.metadata
   const entries = Object.entries({ ...metadata.annotations, ...annotations }).filter(
     (pair): pair is [string, string] => pair[1] !== undefined,
   )
 
-  return { ...metadata, annotations: Object.fromEntries(entries) } as LeaseObject['metadata']
+  return { ...metadata, annotations: Object.fromEntries(entries) }
 }
 
 /**
@@ -57,12 +47,12 @@ const withAnnotations = (
  * resourceVersion, so the write fails if the Lease has changed in the meantime.
  */
 export const buildAcquiredLease = (
-  previous: LeaseObject | undefined,
+  previous: Lease | undefined,
   name: { namespace: string; name: string },
   candidate: ElectionCandidate,
   ttlMs: number,
-): LeaseObject => {
-  const base: LeaseObject = previous ?? {
+): Lease => {
+  const base: Lease = previous ?? {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
     metadata: name,
@@ -86,14 +76,14 @@ export const buildAcquiredLease = (
   }
 }
 
-export const buildRenewedLease = (lease: LeaseObject, token: string): LeaseObject => ({
+export const buildRenewedLease = (lease: Lease, token: string): Lease => ({
   ...lease,
   metadata: withAnnotations(lease, { [tokenAnnotation]: token }),
   spec: { ...lease.spec, renewTime: formatMicroTime(new Date()) },
 })
 
 /** A released Lease: others can take it at once. client-go writes the same values. */
-export const buildReleasedLease = (lease: LeaseObject): LeaseObject => ({
+export const buildReleasedLease = (lease: Lease): Lease => ({
   ...lease,
   metadata: withAnnotations(lease, {
     [instanceAnnotation]: undefined,
@@ -111,7 +101,7 @@ export const buildReleasedLease = (lease: LeaseObject): LeaseObject => ({
  * Whether a Lease without a holder was released properly, rather than cleared by someone else. A
  * release also removes the instance annotation.
  */
-export const isReleased = (lease: LeaseObject | undefined): boolean =>
+export const isReleased = (lease: Lease | undefined): boolean =>
   lease !== undefined && !lease.metadata.annotations?.[instanceAnnotation]
 
 /**
@@ -120,7 +110,7 @@ export const isReleased = (lease: LeaseObject | undefined): boolean =>
  * restart at 0). Kubernetes guarantees comparable numbers since v1.35 (KEP-5504), and every server
  * with etcd used them before. Throws lock-store-unsupported if the version is not a number.
  */
-export const getFencingToken = (lease: LeaseObject, endpoint: string): string => {
+export const getFencingToken = (lease: Lease, endpoint: string): string => {
   const version = lease.metadata.resourceVersion ?? ''
   if (!/^[1-9]\d*$/.test(version)) {
     throw problemError('lock-store-unsupported', {

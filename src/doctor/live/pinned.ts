@@ -2,6 +2,7 @@
 // load balancer, and so lose the API when that server fails.
 
 import { findKubeconfigServer, parseHostAndPort } from '../../client/kubeconfig.js'
+import type { EnvVar } from '../../client/kubernetes-container.js'
 import {
   type DiscoveredHost,
   type Discovery,
@@ -106,9 +107,9 @@ function* findPinnedDaemonSets(discovery: Discovery): Iterable<Mistake> {
   }
 
   for (const { metadata, spec } of daemonSets) {
-    const variables: { name: string; value?: string }[] = (
-      spec?.template?.spec?.containers ?? []
-    ).flatMap(({ env = [] }) => env)
+    const variables: EnvVar[] = (spec?.template?.spec?.containers ?? []).flatMap(
+      ({ env = [] }) => env,
+    )
     const getServiceVariable = (name: string): string | undefined =>
       variables.find((variable) => variable.name === `KUBERNETES_SERVICE_${name}`)?.value
 

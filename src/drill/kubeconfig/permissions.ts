@@ -2,7 +2,9 @@
 
 import { groupBy } from '../../base/group-by.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
+import type { SubjectAccessReview } from '../../client/kubernetes-authorization.js'
 import { parseJsonResponse } from '../../client/kubernetes-error.js'
+import type { LiveObject } from '../../client/kubernetes-object.js'
 import { problemError } from '../../model/problem.js'
 import { packageFile } from '../../package.js'
 import { hasPermanentNamespace, permanentNamespace } from './namespace.js'
@@ -57,7 +59,7 @@ const listMissing = async (
 
   for (const resourceAttributes of permissions) {
     const response = await client.raw('POST', path, { body: { spec: { resourceAttributes } } })
-    const { status } = parseJsonResponse<{ status: { allowed: boolean } }>(
+    const { status } = parseJsonResponse<LiveObject<SubjectAccessReview>>(
       response,
       client.endpoint,
       `POST ${path}`,

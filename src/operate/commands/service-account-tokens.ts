@@ -2,7 +2,7 @@
 // accepting that key while such tokens are in use.
 
 import { createHash, createPublicKey } from 'node:crypto'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { Secret } from '../../client/kubernetes-config.js'
 import { type Pod, podName } from '../../client/kubernetes-pod.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
@@ -23,8 +23,6 @@ export interface TokensInUse {
    */
   secrets: string[]
 }
-
-type TokenSecret = KubernetesObject & { data?: { token?: string } }
 
 /** The key ID in a token's JWT header (Kubernetes: keyIDFromPublicKey). */
 const getKeyId = (publicKey: string): string =>
@@ -80,7 +78,7 @@ export const findTokensSignedBy = async (
       client.list<Pod>('/api/v1/pods', { ...callOptions, signal, metadataOnly: true }),
     ),
     anyServer.request((client, signal) =>
-      client.list<TokenSecret>('/api/v1/secrets', { ...callOptions, ...tokenSelector, signal }),
+      client.list<Secret>('/api/v1/secrets', { ...callOptions, ...tokenSelector, signal }),
     ),
   ])
 

@@ -1,6 +1,9 @@
 // Paths and bodies of the ConfigMaps that the drill's load client creates. Each fault gets a fresh
 // set of them, identified by a label.
 
+import type { ConfigMap } from '../../../client/kubernetes-config.js'
+import type { Controller } from '../../../client/kubernetes-controller.js'
+
 export const setLabel = 'quorate.dev/set'
 
 /** Meets the Pod Security Standard `restricted`. */
@@ -43,11 +46,7 @@ export const renderProbeConfigMap = (
   })
 
 /** The fields that the load client reads from the objects in API responses. */
-export interface ProbeObject {
-  metadata?: { name?: string; resourceVersion?: string; generation?: number }
-  data?: { v?: string }
-  status?: { observedGeneration?: number; conditions?: { type?: string }[] }
-}
+export type ProbeObject = Partial<Pick<ConfigMap, 'metadata' | 'data'>> & Pick<Controller, 'status'>
 
 export const getObjectRevision = (object: ProbeObject): number =>
   Number(object.metadata?.resourceVersion ?? 0)

@@ -1,4 +1,5 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
+import type { Status } from '../../../client/kubernetes-object.js'
 import type { WatchEvent } from '../../history/types.js'
 import type { ConnectionTimeouts } from './clients.js'
 import { RequestFailure, type TlsTarget } from './connect.js'
@@ -17,7 +18,7 @@ export interface WatcherOptions {
 }
 
 /** Messages other than events, such as the Status of an error, have no object. */
-type WatchMessage = { type: string; object?: ProbeObject & { code?: number } }
+type WatchMessage = { type: string; object?: ProbeObject & Pick<Status, 'code'> }
 
 const eventTypes: Record<string, WatchEvent['type']> = {
   ADDED: 'added',

@@ -4,6 +4,7 @@
 
 import { isIPv4, isIPv6 } from 'node:net'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Service } from '../../../client/kubernetes-network.js'
 import { getIpv6Address, isDualStack } from '../../../features/dual-stack/model.js'
 import { type Cluster, workers } from '../../../model/cluster.js'
 import { hasCoredns, listDeclaredTaints } from '../../../model/node.js'
@@ -39,8 +40,6 @@ const podProbeKeys: readonly ProbeKey[] = ['service', 'pods', 'pods6', 'dns']
 
 const getIntervalMs = (key: ProbeKey, pace: number): number =>
   Math.round(1000 / scaleRate(probes[key].hz, probes[key].minHz, pace))
-
-type Service = { spec?: { clusterIP?: string; clusterIPs?: string[] } }
 
 const readClusterIps = async (
   client: KubernetesClient,

@@ -3,7 +3,7 @@
 
 import { fallBackTo } from '../../../base/trace.js'
 import { parseStat, readHaproxyStat } from '../../../client/haproxy.js'
-import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { Pod } from '../../../client/kubernetes-pod.js'
 import type { HostedPods } from '../../../features/hosted/probes.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { type Cluster, controlPlanes, workers } from '../../../model/cluster.js'
@@ -62,8 +62,6 @@ const findServerBehindEndpoint = async (sources: RoleSources): Promise<string | 
   )
   return findBusiestServer(await Promise.all(statRequests))
 }
-
-type Pod = KubernetesObject & { spec?: { nodeName?: string } }
 
 export const listDnsNodes = async (anyServer: ApiServerPool): Promise<string[]> => {
   const path = '/api/v1/namespaces/kube-system/pods'

@@ -3,7 +3,7 @@
 
 import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { fallBackTo } from '../../../base/trace.js'
-import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { DaemonSet } from '../../../client/kubernetes-controller.js'
 import { getControllerRef, type Pod } from '../../../client/kubernetes-pod.js'
 import type { NodeClient } from '../../../drain/access.js'
 import { listPodsOnNode } from '../../../drain/pods.js'
@@ -18,11 +18,6 @@ import {
 } from '../../../observe/stale-nodes.js'
 import type { Baseline } from '../baseline.js'
 import type { ChangeContext } from '../context.js'
-
-interface DaemonSet extends KubernetesObject {
-  spec?: { updateStrategy?: { rollingUpdate?: { maxUnavailable?: number | string } } }
-  status?: { desiredNumberScheduled?: number }
-}
 
 /** The Nodes that are not in the cluster file. */
 export interface UnmanagedNodes {

@@ -46,7 +46,7 @@ const findUnregisteredNodes = async (
   ])
 
   const ownerReferences = csiNodeList.items.flatMap(
-    ({ metadata }) => (metadata.ownerReferences ?? []) as { uid: string }[],
+    ({ metadata }) => metadata.ownerReferences ?? [],
   )
   const registeredNodes = nodeList.items.filter(({ metadata }) =>
     ownerReferences.some(({ uid }) => uid === metadata.uid),

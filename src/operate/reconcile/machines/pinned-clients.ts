@@ -76,12 +76,6 @@ const readLocalKubeconfigServers = async (): Promise<string> => {
   return (await Promise.all(listings)).join('')
 }
 
-interface ConfigMapOrDaemonSet {
-  metadata: { name: string; namespace?: string }
-  data?: unknown
-  spec?: unknown
-}
-
 /**
  * Finds ConfigMaps and DaemonSets that point to one of `hosts`. Network plugins that replace
  * kube-proxy, and some operators, are configured with the API server's address.
@@ -99,7 +93,7 @@ const findPinnedObjects = async (
 
   const searches = Object.entries(kinds).map(async ([kind, path]) => {
     const list = await connections?.anyServer.request((client) => client.list(path))
-    const items = (list?.items ?? []) as ConfigMapOrDaemonSet[]
+    const items = list?.items ?? []
 
     return items
       .filter(({ data, spec }) => pattern.test(JSON.stringify([data, spec])))

@@ -1,14 +1,11 @@
 import { fallBackTo } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { ApiResourceList } from '../../../client/kubernetes-discovery.js'
 import { getVersionDetails } from '../../../config/versions.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Emit } from '../../../model/event.js'
 import { type ProblemError, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-
-interface ResourceList {
-  resources: { name: string; verbs: string[] }[]
-}
 
 /**
  * Returns one problem (upgrade-removes-objects) for each resource of an API version that the new
@@ -21,7 +18,7 @@ export const findRemovedApiObjects = async (
   const problems: ProblemError[] = []
   for (const api of getVersionDetails(to).removedApis) {
     const resourceList = await queryApiServer(ctx, (client) =>
-      client.find<ResourceList>(`/apis/${api}`),
+      client.find<ApiResourceList>(`/apis/${api}`),
     )
     const resources =
       resourceList?.resources.filter(
