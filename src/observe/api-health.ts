@@ -5,7 +5,9 @@ import { mapWithConcurrency } from '../base/concurrency.js'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../client/kubernetes.js'
+import type { SubjectAccessReview } from '../client/kubernetes-authorization.js'
 import { parseJsonResponse } from '../client/kubernetes-error.js'
+import type { ApiService } from '../client/kubernetes-extension.js'
 import { formatObjectName } from '../client/kubernetes-object.js'
 import { TransportError } from '../client/transport.js'
 import { builtInObjects } from '../features/addons/render/built-in.js'
@@ -69,11 +71,6 @@ export const findBlockedWrites = async (
   return (await Promise.all(failures)).flat()
 }
 
-interface ApiService extends KubernetesObject {
-  spec?: { service?: object }
-  status?: { conditions?: { type?: string; status?: string; message?: string }[] }
-}
-
 /** The aggregated APIs that are not available, each with the reason. */
 export const findUnavailableApiServices = async (
   client: KubernetesClient,
@@ -134,7 +131,7 @@ export const findMissingPermissions = async (
         client.raw('POST', path, { ...options, body, repeatable: true }),
       )
 
-      const { status } = parseJsonResponse<{ status?: { allowed?: boolean } }>(
+      const { status } = parseJsonResponse<SubjectAccessReview>(
         response,
         client.endpoint,
         `POST ${path}`,

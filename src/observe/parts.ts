@@ -9,7 +9,10 @@ import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
+import type { Scale } from '../client/kubernetes-controller.js'
 import { getLeasesPath } from '../client/kubernetes-lease.js'
+import type { EndpointSlice } from '../client/kubernetes-network.js'
+import type { PodDisruptionBudget } from '../client/kubernetes-policy.js'
 import { estimateDataBytes } from '../etcd/data-size.js'
 import { hasNoSpaceAlarm } from '../etcd/no-space.js'
 import { describeUnreadyAddons } from '../features/addons/observe.js'
@@ -317,9 +320,7 @@ const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> 
 
 const collectDnsScale = async (ctx: PartContext): Promise<PartObservation> => {
   const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns/scale'
-  const scale = await queryAny(ctx, (client, call) =>
-    client.find<{ spec?: { replicas?: number } }>(path, call),
-  )
+  const scale = await queryAny(ctx, (client, call) => client.find<Scale>(path, call))
 
   return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
 }
@@ -335,10 +336,8 @@ const collectNodeServices = async (ctx: PartContext): Promise<PartObservation> =
   return { nodeServices, ...explanation }
 }
 
-const listSliceAddresses = (slices: KubernetesObject[]): string[] =>
-  slices
-    .flatMap((slice) => (slice.endpoints ?? []) as { addresses?: string[] }[])
-    .flatMap((endpoint) => endpoint.addresses ?? [])
+const listSliceAddresses = (slices: EndpointSlice[]): string[] =>
+  slices.flatMap((slice) => slice.endpoints ?? []).flatMap((endpoint) => endpoint.addresses ?? [])
 
 const collectApiAddresses = async (ctx: PartContext): Promise<PartObservation> => {
   const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
@@ -348,8 +347,8 @@ const collectApiAddresses = async (ctx: PartContext): Promise<PartObservation> =
 
 const collectBudgets = (ctx: PartContext): Promise<PartObservation> =>
   queryList(ctx, '/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets', (items) => ({
-    budgets: items.map((item) => {
-      const spec = item.spec as { selector?: { matchLabels?: Record<string, string> } } | undefined
+    budgets: items.map((item: PodDisruptionBudget) => {
+      const spec = item.spec
       return { name: item.metadata.name, matchLabels: spec?.selector?.matchLabels ?? {} }
     }),
   }))

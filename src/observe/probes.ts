@@ -5,6 +5,8 @@ import { mapWithConcurrency } from '../base/concurrency.js'
 import { describeError } from '../base/describe-error.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { Service } from '../client/kubernetes-network.js'
+import type { LiveObject } from '../client/kubernetes-object.js'
 import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
@@ -129,10 +131,7 @@ const listServiceHosts = async (
   if (hasCoredns(cluster) && !isDualStack(cluster)) return [serviceName]
 
   const path = `/api/v1/namespaces/${probeNamespace}/services/${probeName}`
-  const service = await client.find<{ spec: { clusterIP: string; clusterIPs?: string[] } }>(
-    path,
-    options,
-  )
+  const service = await client.find<LiveObject<Service, 'clusterIP'>>(path, options)
   if (!service) return [serviceName]
 
   return service.spec.clusterIPs ?? [service.spec.clusterIP]

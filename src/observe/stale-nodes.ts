@@ -1,17 +1,12 @@
 // Finds stale Nodes: those that are not in the cluster file, and have no kubelet. A DaemonSet
 // counts its pod on such a Node as unavailable, which uses up the `maxUnavailable` of its rollouts.
 
+import type { Node } from '../client/kubernetes-node.js'
 import { formatClusterArgument } from '../machine/ssh-hint.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
 
-export interface NodeState {
-  metadata: { name: string }
-  status?: {
-    addresses?: { address: string }[]
-    conditions?: { type: string; status: string; lastHeartbeatTime?: string }[]
-  }
-}
+export type NodeState = Pick<Node, 'metadata' | 'status'>
 
 /** A kubelet reports True or False. Without its reports, the node controller sets Unknown. */
 export const hasKubelet = ({ status }: NodeState): boolean =>

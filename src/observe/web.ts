@@ -5,6 +5,8 @@ import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { ServiceL2Status } from '../client/kubernetes-metallb.js'
+import type { Service } from '../client/kubernetes-network.js'
 import type { Dial } from '../client/transport.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { probeNamespace } from '../render/probe.js'
@@ -57,17 +59,12 @@ const httpGet = async (
   }
 }
 
-interface Announcement {
-  metadata: { creationTimestamp?: string }
-  status?: { node?: string; serviceName?: string; serviceNamespace?: string }
-}
-
 /**
  * The node that announces the Service. The record of a dead node stays until its speaker restarts,
  * so the newest record counts.
  */
-const findAnnouncingNode = (items: readonly unknown[]): string | undefined =>
-  (items as Announcement[])
+const findAnnouncingNode = (items: readonly ServiceL2Status[]): string | undefined =>
+  items
     .filter(
       ({ status }) => status?.serviceName === webName && status.serviceNamespace === probeNamespace,
     )
@@ -81,19 +78,19 @@ export const queryTestWebServer = async (
   dial: Dial,
   options: CallOptions,
 ): Promise<WebResponse> => {
-  const service = await client.find(
+  const service = await client.find<Service>(
     `/api/v1/namespaces/${probeNamespace}/services/${webName}`,
     options,
   )
   if (!service) return { ok: false, detail: 'its Service is not declared' }
 
-  const status = service.status as { loadBalancer?: { ingress?: { ip?: string }[] } } | undefined
+  const status = service.status
   const address = status?.loadBalancer?.ingress?.[0]?.ip
   if (!address) return { ok: false, detail: 'no address of the pool was handed out yet' }
 
   const announcements = await client
     .list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/servicel2statuses`, options)
-    .catch(fallBackTo({ items: [] as unknown[] }))
+    .catch(fallBackTo({ items: [] }))
   const announcer = findAnnouncingNode(announcements.items)
   const location = { address, ...(announcer ? { announcer } : {}) }
 

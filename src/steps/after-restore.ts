@@ -2,7 +2,7 @@
 // not.
 
 import type { KubernetesClient } from '../client/kubernetes.js'
-import { getLeasesPath } from '../client/kubernetes-lease.js'
+import { getLeasesPath, type Lease } from '../client/kubernetes-lease.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
@@ -12,10 +12,6 @@ import type { StepContext } from './context.js'
 const leaderLeasePaths = ['kube-controller-manager', 'kube-scheduler'].map(
   (name) => `${getLeasesPath('kube-system')}/${name}`,
 )
-
-interface Lease {
-  spec?: { renewTime?: string; leaseDurationSeconds?: number }
-}
 
 /**
  * The leader election leases date from the backup. Unless they are deleted, the candidates wait
@@ -35,9 +31,7 @@ const deleteStaleLeases = async (client: KubernetesClient): Promise<void> => {
 
 /** Whether quorate applied this Node from a cluster file. False for a node joined by hand. */
 export const isDeclaredNode = ({ metadata }: KubernetesObject): boolean => {
-  const { managedFields = [] } = metadata as {
-    managedFields?: { manager?: string; operation?: string }[]
-  }
+  const { managedFields = [] } = metadata
   return managedFields.some(
     ({ manager, operation }) => manager === 'quorate' && operation === 'Apply',
   )

@@ -3,6 +3,8 @@
 
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { ConfigMap } from '../client/kubernetes-config.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import { isTransient } from '../client/kubernetes-error.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { parseManifestObjects } from '../config/manifest.js'
@@ -70,16 +72,14 @@ const listDesiredObjects = ({
  * unchanged.
  */
 export const withCaAnnotation = (
-  object: KubernetesObject,
+  object: Controller,
   certificates: readonly string[],
 ): KubernetesObject => {
-  const spec = object.spec as
-    | { template?: { metadata: { annotations?: object }; spec: { serviceAccountName?: string } } }
-    | undefined
-  if (!spec?.template?.spec.serviceAccountName) return object
+  const spec = object.spec
+  if (!spec?.template?.spec?.serviceAccountName) return object
 
   const { metadata } = spec.template
-  const annotations = { ...metadata.annotations, ...caAnnotation(certificates) }
+  const annotations = { ...metadata?.annotations, ...caAnnotation(certificates) }
   return {
     ...object,
     spec: { ...spec, template: { ...spec.template, metadata: { ...metadata, annotations } } },
@@ -99,7 +99,7 @@ const waitForCa = async (
   if (reissuedCaCertificates.length === 0) return
 
   const isPublished = async (namespace: string): Promise<true | undefined> => {
-    const configMap = await client.find<{ data?: Record<string, string> }>(
+    const configMap = await client.find<ConfigMap>(
       `/api/v1/namespaces/${namespace}/configmaps/kube-root-ca.crt`,
     )
     // A new namespace gets the current certificates from the start.

@@ -1,7 +1,8 @@
 import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
+import type { Controller, DaemonSet } from '../client/kubernetes-controller.js'
 import type { Node } from '../client/kubernetes-node.js'
-import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { isReady } from '../client/kubernetes-object.js'
 import { getControllerRef, isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../drain/access.js'
 import { deletePodsInSequence } from '../drain/pods.js'
@@ -15,17 +16,6 @@ import { readWorkloadFailures } from '../observe/pod-failures.js'
 import { monitorPods } from '../observe/pod-monitor.js'
 import type { ObjectReview } from './edits/managed-objects.js'
 import { findMismatchedField } from './mismatched-field.js'
-
-interface Workload extends KubernetesObject {
-  spec?: { template?: unknown; updateStrategy?: { type?: string } }
-  status?: {
-    observedGeneration?: number
-    readyReplicas?: number
-    numberReady?: number
-    desiredNumberScheduled?: number
-    updatedNumberScheduled?: number
-  }
-}
 
 /** A rollout that some nodes cannot take part in. */
 interface PartialRollout {
@@ -42,7 +32,7 @@ const stallTimeoutMs = 120_000
 /** kube-proxy has no readiness probe, so a pod that fails is ready for a moment. */
 const minReadyMs = 5000
 
-const getPodTemplate = (object: Workload | undefined): unknown => object?.spec?.template
+const getPodTemplate = (object: Controller | undefined): unknown => object?.spec?.template
 
 const changesPodTemplate = ({ live, applied, desired, written }: ObjectReview): boolean => {
   const changedField = findMismatchedField(getPodTemplate(live), getPodTemplate(applied))
@@ -54,7 +44,7 @@ const changesPodTemplate = ({ live, applied, desired, written }: ObjectReview): 
 
 /** Whether applying a workload replaces ready pods, because its pod template changes. */
 export const replacesServingPods = (review: ObjectReview): boolean =>
-  Boolean((review.live as Workload | undefined)?.status?.readyReplicas) &&
+  Boolean((review.live as Controller | undefined)?.status?.readyReplicas) &&
   changesPodTemplate(review)
 
 const isKubeProxy = ({ desired }: ObjectReview): boolean =>
@@ -63,7 +53,7 @@ const isKubeProxy = ({ desired }: ObjectReview): boolean =>
 /** Undefined unless a node of the DaemonSet is not ready. */
 const readPartialRollout = async (
   client: NodeClient,
-  daemonSet: Workload,
+  daemonSet: DaemonSet,
 ): Promise<PartialRollout | undefined> => {
   const { items: nodes } = await client.list<Node>('/api/v1/nodes')
   const downNodes = nodes
@@ -95,7 +85,7 @@ export const findNodesBlockingKubeProxy = async (
   reviews: readonly ObjectReview[],
 ): Promise<string[]> => {
   const review = reviews.find(isKubeProxy)
-  const live = review?.live as Workload | undefined
+  const live: DaemonSet | undefined = review?.live
   const { numberReady, desiredNumberScheduled = 0, updatedNumberScheduled = 0 } = live?.status ?? {}
   if (!review || !live || !numberReady) return []
 
@@ -137,7 +127,9 @@ const completeRollout = async (access: ApiAccess & { emit: Emit }): Promise<void
   }
 
   const poll = async (extendDeadline: () => void): Promise<true | undefined> => {
-    const daemonSet = await queryApiServer(access, (client) => client.find<Workload>(daemonSetPath))
+    const daemonSet = await queryApiServer(access, (client) =>
+      client.find<DaemonSet>(daemonSetPath),
+    )
     if (!daemonSet || getUnreadyReason(daemonSet) === undefined) return true
 
     const rollout = await queryApiServer(access, (client) => readPartialRollout(client, daemonSet))

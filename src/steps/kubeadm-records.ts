@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '../base/sha256.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { ConfigMap } from '../client/kubernetes-config.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { queryApiServer } from '../drain/access.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -41,8 +42,8 @@ const findClusterInfoCorrection = async (
   { cluster }: StepContext,
   client: Pick<KubernetesClient, 'find'>,
 ): Promise<string | undefined> => {
-  const clusterInfo = await client.find(clusterInfoPath)
-  const { kubeconfig = '' } = (clusterInfo?.data ?? {}) as { kubeconfig?: string }
+  const clusterInfo = await client.find<ConfigMap>(clusterInfoPath)
+  const { kubeconfig = '' } = clusterInfo?.data ?? {}
   const correctedKubeconfig = kubeconfig.replace(/^( *server: ).*$/m, `$1${endpointUrl(cluster)}`)
 
   return correctedKubeconfig === kubeconfig ? undefined : correctedKubeconfig

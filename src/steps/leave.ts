@@ -162,7 +162,7 @@ const waitForDeletion = async (
 
   const isGone = async (): Promise<true | undefined> => {
     const node = await client.find<Node>(nodePath(name))
-    finalizers = (node?.metadata.finalizers ?? []) as string[]
+    finalizers = node?.metadata.finalizers ?? []
     return node?.metadata.deletionTimestamp === undefined || undefined
   }
 

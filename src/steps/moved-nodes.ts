@@ -55,9 +55,7 @@ export const listUnfinishedNodeMoves = async (
  * plane, if it sees its node without the resources or labels that they need.
  */
 const copyNode = ({ metadata, ...rest }: Node): Node => {
-  const { name, labels, annotations, finalizers, managedFields } = metadata as Node['metadata'] & {
-    finalizers?: string[]
-  }
+  const { name, labels, annotations, finalizers, managedFields } = metadata
 
   return {
     ...rest,

@@ -1,7 +1,9 @@
 // Predicts which applications lose pods because of new taints or labels on their nodes. The user
 // must allow such a "loss" with --accept-loss.
 
+import type { DaemonSet } from '../client/kubernetes-controller.js'
 import type { Node, Taint } from '../client/kubernetes-node.js'
+import type { LiveObject } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
   getControllerRef,
@@ -12,6 +14,7 @@ import {
   type Pod,
   tolerates,
 } from '../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../client/kubernetes-pod-spec.js'
 import type { NodeClient } from '../drain/access.js'
 import { corednsName } from '../drain/pods.js'
 import type { MachineSpec } from '../model/cluster.js'
@@ -23,18 +26,20 @@ import { listDeclaredLabels } from './node-settings.js'
 
 interface PodContext {
   /** The pod template of its DaemonSet. In the pod itself, the node name replaces the affinity. */
-  template: Pod | undefined
+  template: PodTemplateSpec | undefined
 }
 
 /** Returns why a change to a node terminates one of its pods, or undefined if the pod stays. */
 type EvictionRule = (pod: Pod, context: PodContext) => string | undefined
 
-const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
-  const { items } = await client.list('/apis/apps/v1/daemonsets')
+const readDaemonSetTemplates = async (
+  client: NodeClient,
+): Promise<Map<string, PodTemplateSpec>> => {
+  const { items } = await client.list<LiveObject<DaemonSet>>('/apis/apps/v1/daemonsets')
   return new Map(
     items.map(({ metadata, spec }) => [
       `DaemonSet ${metadata.namespace}/${metadata.name}`,
-      (spec as { template: Pod }).template,
+      spec.template,
     ]),
   )
 }
@@ -111,7 +116,7 @@ const predictEvictions = (
   node: string,
   rules: readonly EvictionRule[],
   pods: readonly Pod[],
-  templates: ReadonlyMap<string, Pod>,
+  templates: ReadonlyMap<string, PodTemplateSpec>,
 ): Eviction[] => {
   const nodePods = pods.filter((pod) => pod.spec?.nodeName === node)
   const evictions: Eviction[] = []

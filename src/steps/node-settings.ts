@@ -5,15 +5,10 @@ import { fieldManager } from '../client/kubernetes.js'
 import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { ManagedFieldsEntry } from '../model/kubernetes-object.js'
 import { formatTaint } from '../model/node.js'
 import { controlPlaneTaint, getRoleTaints } from '../render/kubeadm.js'
 import { listAddedTaints, listInitialTaints } from './node-taints.js'
-
-interface ManagedFieldsEntry {
-  manager?: string
-  operation?: string
-  fieldsV1?: { 'f:metadata'?: Partial<Record<`f:${MetadataField}`, Record<string, unknown>>> }
-}
 
 type MetadataField = 'labels' | 'annotations'
 
@@ -22,7 +17,7 @@ const listManagedKeys = (
   { metadata }: KubernetesObject,
   matchesEntry: (entry: ManagedFieldsEntry) => boolean,
 ): string[] =>
-  ((metadata.managedFields ?? []) as ManagedFieldsEntry[])
+  (metadata.managedFields ?? [])
     .filter(matchesEntry)
     .flatMap(({ fieldsV1 }) => Object.keys(fieldsV1?.['f:metadata']?.[`f:${field}`] ?? {}))
     .map((key) => key.replace('f:', ''))

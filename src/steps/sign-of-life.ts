@@ -3,17 +3,12 @@
 
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
-import { nodeLeasesPath } from '../client/kubernetes-lease.js'
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { type Lease, nodeLeasesPath } from '../client/kubernetes-lease.js'
 import { queryApiServer } from '../drain/access.js'
 import { balancers, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import { toMachineName } from '../model/host-names.js'
 import { hasAnyVirtualIp } from '../observe/machine-facts.js'
 import type { StepContext } from './context.js'
-
-interface Lease extends KubernetesObject {
-  spec?: { renewTime?: string; leaseDurationSeconds?: number }
-}
 
 /**
  * Watches a node's Lease for a renewal, for half of its duration. A running kubelet renews it after

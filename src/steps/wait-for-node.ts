@@ -1,4 +1,5 @@
 import { until } from '../base/until.js'
+import type { Node } from '../client/kubernetes-node.js'
 import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
 import { problemError } from '../model/problem.js'
@@ -7,11 +8,6 @@ import { unlessComponentsFail } from './diagnosis/watch.js'
 
 const timeoutMs = 90_000
 const everyMs = 500
-
-interface NodeStatus {
-  nodeInfo?: { kubeletVersion?: string }
-  conditions?: { type: string; status: string; reason?: string; message?: string }[]
-}
 
 /**
  * Waits until the kubelet of a machine reports its new version and a Ready node. Does nothing
@@ -25,8 +21,8 @@ export const waitForNode = async (ctx: StepContext, machine: string): Promise<vo
   let reason = 'it has not reported yet'
 
   const isUpdatedAndReady = async (): Promise<true | undefined> => {
-    const node = await queryApiServer(ctx, (client) => client.find(nodePath(machine)))
-    const { nodeInfo, conditions = [] } = (node?.status ?? {}) as NodeStatus
+    const node = await queryApiServer(ctx, (client) => client.find<Node>(nodePath(machine)))
+    const { nodeInfo, conditions = [] } = node?.status ?? {}
     const readyCondition = conditions.find((condition) => condition.type === 'Ready')
 
     if (nodeInfo?.kubeletVersion !== desiredVersion) {

@@ -3,6 +3,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib'
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
+import type { Secret } from '../../client/kubernetes-config.js'
 
 /** One revision of a release, as Helm 3 and 4 store it. */
 export interface Release {
@@ -17,8 +18,9 @@ export interface Release {
   path: string
 }
 
-interface ReleaseSecret {
-  metadata: { name: string; labels: { version: string; status: string } }
+/** Helm always sets these labels and this key. */
+type ReleaseSecret = Secret & {
+  metadata: { labels: { version: string; status: string } }
   data: { release: string }
 }
 

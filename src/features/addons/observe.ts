@@ -2,45 +2,21 @@
 
 import type { CallOptions } from '../../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
+import type { KubernetesEvent } from '../../client/kubernetes-event.js'
 import { getQualifiedKind } from '../../client/kubernetes-object.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import { type RecordLocation, readRecord } from '../../client/kubernetes-record.js'
 import { parseChartObjects } from '../../config/manifest.js'
 import { describePodFailure, diagnosePod } from '../../drain/stuck-pods.js'
 import type { Cluster } from '../../model/cluster.js'
+import type { Condition } from '../../model/kubernetes-object.js'
 import { findMissingObjects } from '../../observe/api-health.js'
 import { findRelease } from './client.js'
 import { addonLabel } from './render/built-in.js'
 import { addonDefaults } from './settings.js'
 
 type Client = Pick<KubernetesClient, 'list'>
-
-interface Condition {
-  type?: string
-  status?: string
-  message?: string
-}
-
-interface Spec {
-  replicas?: number
-  paused?: boolean
-  suspend?: boolean
-  selector?: { matchLabels?: Record<string, string> }
-  updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } }
-}
-
-type Status = { conditions?: Condition[] } & Partial<
-  Record<
-    | 'observedGeneration'
-    | 'replicas'
-    | 'readyReplicas'
-    | 'updatedReplicas'
-    | 'desiredNumberScheduled'
-    | 'updatedNumberScheduled'
-    | 'numberReady',
-    number
-  >
->
 
 const readyConditionByKind: Readonly<Record<string, string>> = {
   'CustomResourceDefinition.apiextensions.k8s.io': 'Established',
@@ -75,8 +51,8 @@ export const findDeletedAddonObjects = (
     call,
   )
 
-export const hasCondition = ({ status }: KubernetesObject, type: string): boolean =>
-  (status as Status | undefined)?.conditions?.some(
+export const hasCondition = ({ status }: Controller, type: string): boolean =>
+  status?.conditions?.some(
     (condition) => condition.type === type && condition.status === 'True',
   ) === true
 
@@ -92,7 +68,7 @@ export const findLastEventMessage = async (
 ): Promise<string | undefined> => {
   const fieldSelector = `involvedObject.uid=${metadata.uid},reason=${reason}`
   const path = `/api/v1/namespaces/${metadata.namespace ?? addonDefaults.namespace}/events`
-  const events = await client.list<{ message?: string }>(path, { ...call, fieldSelector })
+  const events = await client.list<KubernetesEvent>(path, { ...call, fieldSelector })
   return events.items.at(-1)?.message
 }
 
@@ -100,9 +76,9 @@ export const findLastEventMessage = async (
  * Why an object is not ready, by the rules of `kubectl rollout status`. Undefined if it is ready,
  * or if its kind has no readiness.
  */
-export const getUnreadyReason = (object: KubernetesObject): string | undefined => {
-  const spec = (object.spec ?? {}) as Spec
-  const status = (object.status ?? {}) as Status
+export const getUnreadyReason = (object: Controller): string | undefined => {
+  const spec = object.spec ?? {}
+  const status = object.status ?? {}
   const findCondition = (type: string): Condition | undefined =>
     status.conditions?.find((condition) => condition.type === type)
 
@@ -135,13 +111,11 @@ export const getUnreadyReason = (object: KubernetesObject): string | undefined =
 /** What keeps the pods of a workload from running. */
 const findPodFailure = async (
   client: Client,
-  object: KubernetesObject,
+  object: Controller,
   call: CallOptions,
 ): Promise<string | undefined> => {
-  const replicaFailure = (object.status as Status | undefined)?.conditions?.find(
-    ({ type }) => type === 'ReplicaFailure',
-  )
-  const labels = Object.entries((object.spec as Spec | undefined)?.selector?.matchLabels ?? {})
+  const replicaFailure = object.status?.conditions?.find(({ type }) => type === 'ReplicaFailure')
+  const labels = Object.entries(object.spec?.selector?.matchLabels ?? {})
   if (replicaFailure || labels.length === 0) return replicaFailure?.message
 
   const labelSelector = labels.map((pair) => pair.join('=')).join()

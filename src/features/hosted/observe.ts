@@ -1,3 +1,4 @@
+import type { Service } from '../../client/kubernetes-network.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'
 import type { ApiServerPool } from '../../observe/api-server-pool.js'
@@ -18,10 +19,6 @@ declare module '../../observe/live.js' {
   interface Live {
     hosted?: HostedFacts
   }
-}
-
-interface Service {
-  status?: { loadBalancer?: { ingress?: { ip?: string }[] } }
 }
 
 /** Pods of one component. */

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { replaceFile } from '../../base/atomic-file.js'
 import { describeError } from '../../base/describe-error.js'
+import type { Secret } from '../../client/kubernetes-config.js'
 import { problemError } from '../../model/problem.js'
 import { findRunningTarget, withSession } from '../../operate/access/find-target.js'
 import type { Session } from '../../operate/access/session.js'
@@ -59,7 +60,7 @@ const readScrapeCredentials = async ({
 
   const path = `/api/v1/namespaces/${metricsNamespace}/secrets/${metricsAccount}`
   const secret = await connections.anyServer.request((client, signal) =>
-    client.find<{ data?: Record<string, string> }>(path, { signal }),
+    client.find<Secret>(path, { signal }),
   )
   const [token, ca] = ['token', 'ca.crt'].map((key) =>
     Buffer.from(secret?.data?.[key] ?? '', 'base64').toString(),

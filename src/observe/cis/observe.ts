@@ -2,7 +2,9 @@
 // hosted control plane runs as pods of another cluster, so its flags come from the pod specs.
 
 import { mapWithConcurrency } from '../../base/concurrency.js'
+import type { RoleBinding } from '../../client/kubernetes-authorization.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { LivePod } from '../../client/kubernetes-pod.js'
 import { type HostedComponent, hostedNamespace } from '../../features/hosted/render/names.js'
 import type { Machine } from '../../machine/machine.js'
 import {
@@ -33,16 +35,6 @@ export interface CisSources {
   signal: AbortSignal
 }
 
-type Pod = KubernetesObject & {
-  spec: { containers: { command?: string[]; args?: string[] }[] }
-  status?: { phase?: string }
-}
-
-type RoleBinding = KubernetesObject & {
-  roleRef: { name: string }
-  subjects?: { kind: string; name: string; namespace?: string }[]
-}
-
 const deadlineMs = 10_000
 const concurrency = 16
 
@@ -55,7 +47,7 @@ const listObjects = async <T>(
     .items
 
 const listHostedInstances = (
-  pods: SourceResult<Pod[]>,
+  pods: SourceResult<LivePod[]>,
   component: HostedComponent,
 ): SourceResult<ComponentConfig>[] => {
   if ('error' in pods) return [pods]
@@ -127,7 +119,11 @@ const observeMachines = async ({
     host &&
     (await toSourceResult(
       'host cluster',
-      listObjects<Pod>(host, `/api/v1/namespaces/${hostedNamespace(cluster.name)}/pods`, signal),
+      listObjects<LivePod>(
+        host,
+        `/api/v1/namespaces/${hostedNamespace(cluster.name)}/pods`,
+        signal,
+      ),
     ))
 
   const listControlPlaneInstances = (name: HostedComponent): SourceResult<ComponentConfig>[] =>

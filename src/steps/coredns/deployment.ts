@@ -1,6 +1,8 @@
 import { until } from '../../base/until.js'
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { Deployment } from '../../client/kubernetes-controller.js'
+import type { LiveObject } from '../../client/kubernetes-object.js'
 import { getApplicationName, isFinished, type Pod } from '../../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../../client/kubernetes-pod-spec.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
 import { corednsName } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
@@ -12,26 +14,12 @@ const replicaTimeoutMs = 180_000
 
 const deploymentPath = '/apis/apps/v1/namespaces/kube-system/deployments/coredns'
 
-export interface Deployment extends KubernetesObject {
-  spec: {
-    replicas: number
-    paused?: boolean
-    template: {
-      metadata: { labels?: Record<string, string>; annotations?: Record<string, string> }
-      spec: NonNullable<Pod['spec']>
-    }
-  }
-  status: {
-    observedGeneration?: number
-    replicas?: number
-    updatedReplicas?: number
-    readyReplicas?: number
-    conditions?: { reason?: string }[]
-  }
+export type CorednsDeployment = LiveObject<Deployment, 'replicas'> & {
+  spec: { template: Required<PodTemplateSpec> }
 }
 
-export const findCorednsDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
-  client.find<Deployment>(deploymentPath)
+export const findCorednsDeployment = (client: NodeClient): Promise<CorednsDeployment | undefined> =>
+  client.find<CorednsDeployment>(deploymentPath)
 
 export const isCorednsPod = (pod: Pod): boolean =>
   getApplicationName(pod) === corednsName && !isFinished(pod)
@@ -45,7 +33,7 @@ export const listCorednsPods = async (client: NodeClient): Promise<Pod[]> => {
 }
 
 /** Whether the Deployment still has to replace pods of a previous template. */
-export const hasOutdatedPods = ({ metadata, spec, status }: Deployment): boolean => {
+export const hasOutdatedPods = ({ metadata, spec, status }: CorednsDeployment): boolean => {
   if (spec.paused) return false
 
   return (
@@ -58,7 +46,7 @@ export const hasOutdatedPods = ({ metadata, spec, status }: Deployment): boolean
  * Whether a rollout is in progress. This includes the startup of the last new pod, but not a
  * replica that fails long after a rollout.
  */
-export const isRollingOut = (deployment: Deployment): boolean => {
+export const isRollingOut = (deployment: CorednsDeployment): boolean => {
   const { readyReplicas = 0, conditions = [] } = deployment.status
   const isProgressing = conditions.some(({ reason }) => reason === 'ReplicaSetUpdated')
 
@@ -95,7 +83,7 @@ export const waitForCoredns = async (
  */
 export const waitForCorednsDeployment = async (
   access: ApiAccess,
-  isReached: (deployment: Deployment) => boolean,
+  isReached: (deployment: CorednsDeployment) => boolean,
 ): Promise<void> => {
   let maxUpdatedReplicas = 0
 

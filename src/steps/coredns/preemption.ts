@@ -13,7 +13,7 @@ import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
 import type { ObjectReview } from '../edits/managed-objects.js'
 import { formatObjectName } from '../edits/object-record.js'
 import { replacesServingPods } from '../kube-proxy-rollout.js'
-import { type Deployment, isCorednsPod, withoutSpreadConstraints } from './deployment.js'
+import { type CorednsDeployment, isCorednsPod, withoutSpreadConstraints } from './deployment.js'
 
 /** The value of the PriorityClass system-cluster-critical. */
 const criticalPriority = 2_000_000_000
@@ -73,15 +73,15 @@ export const findPreemptionLosses = async (
   reviews: readonly ObjectReview[],
 ): Promise<Loss[]> => {
   const review = reviews.find(({ desired }) => formatObjectName(desired) === corednsName)
-  const live = review?.live as Deployment | undefined
+  const live = review?.live as CorednsDeployment | undefined
   if (!review || !live?.status?.readyReplicas) return []
 
   // If the user has scaled the Deployment, quorate does not declare its replicas.
-  const { replicas = live.spec.replicas } = (review.applied as Deployment).spec
+  const { replicas = live.spec.replicas } = (review.applied as CorednsDeployment).spec
   const replacesPods = replacesServingPods(review)
   if (!replacesPods && replicas <= live.spec.replicas) return []
 
-  const { metadata, spec } = (review.desired as Deployment).spec.template
+  const { metadata, spec } = (review.desired as CorednsDeployment).spec.template
   const pod = {
     apiVersion: 'v1',
     kind: 'Pod',

@@ -12,10 +12,14 @@ import {
   reviewObjects,
 } from '../edits/managed-objects.js'
 import { formatObjectName } from '../edits/object-record.js'
-import { type Deployment, findCorednsDeployment, waitForCorednsDeployment } from './deployment.js'
+import {
+  type CorednsDeployment,
+  findCorednsDeployment,
+  waitForCorednsDeployment,
+} from './deployment.js'
 import { findPreemptionLosses } from './preemption.js'
 
-const isRolloutComplete = ({ metadata, spec, status }: Deployment): boolean => {
+const isRolloutComplete = ({ metadata, spec, status }: CorednsDeployment): boolean => {
   if (status.observedGeneration !== metadata.generation) return false
 
   const counts = [status.replicas, status.updatedReplicas, status.readyReplicas]

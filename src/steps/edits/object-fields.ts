@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { FieldSet, ManagedFieldsEntry } from '../../model/kubernetes-object.js'
 
 /**
  * The path of a field, in the notation of `managedFields`: `f:NAME` selects a field, `k:JSON` the
@@ -9,10 +10,6 @@ import type { KubernetesObject } from '../../client/kubernetes-object.js'
  * managed as a whole, which can be a list.
  */
 export type FieldPath = readonly string[]
-
-interface FieldSet {
-  [segment: string]: FieldSet
-}
 
 type Fields = Record<string | number, unknown>
 
@@ -88,18 +85,14 @@ const listLeafPaths = (set: FieldSet, path: FieldPath = []): FieldPath[] =>
 const contains = (set: FieldSet, path: FieldPath): boolean =>
   path.reduce<FieldSet | undefined>((children, segment) => children?.[segment], set) !== undefined
 
-interface ManagedFields {
-  manager?: string
-  operation?: string
-  subresource?: string
-  fieldsV1?: FieldSet
-}
-
-export const getManagedFields = ({ metadata }: KubernetesObject): ManagedFields[] =>
-  (metadata.managedFields ?? []) as ManagedFields[]
+export const getManagedFields = ({ metadata }: KubernetesObject): ManagedFieldsEntry[] =>
+  metadata.managedFields ?? []
 
 /** Finds the `managedFields` entry for what a field manager has set with server-side apply. */
-export const findApplyEntry = (object: KubernetesObject, name: string): ManagedFields | undefined =>
+export const findApplyEntry = (
+  object: KubernetesObject,
+  name: string,
+): ManagedFieldsEntry | undefined =>
   getManagedFields(object).find(
     ({ manager, operation, subresource }) =>
       manager === name && operation === 'Apply' && !subresource,

@@ -69,7 +69,7 @@ const getMaxPods = ({ config, flags }: KubeletSettings, cpus: number): number =>
 
 /** The node's allocatable resources with these settings, in milli-units. */
 export const predictAllocatable = (node: Node, settings: KubeletSettings): Map<string, number> => {
-  const { capacity = {} } = (node.status ?? {}) as { capacity?: Quantities }
+  const { capacity = {} } = node.status ?? {}
   const getCapacity = (resource: string): number => parseMilliValue(capacity[resource])
 
   const getRemainder = (resource: string, signal?: keyof typeof defaultEviction): number => {

@@ -60,7 +60,7 @@ const matchesSysctl = (pattern: string, name: string): boolean => {
 const findForbiddenSysctl = (pod: Pod, { config, flags }: KubeletSettings): string | undefined => {
   const unsafeSysctls = flags['allowed-unsafe-sysctls'] ?? config.allowedUnsafeSysctls ?? ''
   const patterns = [...safeSysctls, ...String(unsafeSysctls).split(',')]
-  const { securityContext } = pod.spec as { securityContext?: { sysctls?: { name: string }[] } }
+  const { securityContext } = pod.spec ?? {}
 
   const sysctl = securityContext?.sysctls?.find(
     ({ name }) => !patterns.some((pattern) => matchesSysctl(pattern, name)),

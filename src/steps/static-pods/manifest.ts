@@ -2,24 +2,8 @@
 
 import { parse } from 'yaml'
 import { discardError } from '../../base/trace.js'
-
-interface Probe {
-  httpGet?: { host?: string; port?: string | number; path?: string; scheme?: string }
-}
-
-interface Container {
-  image?: string
-  command?: string[]
-  args?: string[]
-  ports?: { name?: string; containerPort?: number }[]
-  livenessProbe?: Probe
-  readinessProbe?: Probe
-}
-
-interface Pod {
-  metadata?: { annotations?: Record<string, string> }
-  spec?: { containers?: Container[]; volumes?: { name?: string; hostPath?: { path?: string } }[] }
-}
+import type { Container } from '../../client/kubernetes-container.js'
+import type { Pod } from '../../client/kubernetes-pod.js'
 
 /** Returns invalid YAML as plain text, because a manual edit can leave anything in the file. */
 const parseLeniently = (text: string): unknown => {
@@ -31,7 +15,7 @@ const parseLeniently = (text: string): unknown => {
   }
 }
 
-const parsePod = (text: string): Pod => (parseLeniently(text) ?? {}) as Pod
+const parsePod = (text: string): Partial<Pod> => (parseLeniently(text) ?? {}) as Partial<Pod>
 const parseContainer = (text: string): Container => parsePod(text).spec?.containers?.[0] ?? {}
 const toArray = <T>(value: T[] | undefined): T[] => (Array.isArray(value) ? value : [])
 

@@ -188,9 +188,7 @@ const findRemainingObjects = async (
     const live = await findLiveObject(client, object)
     if (!live || live.metadata.labels?.[addonLabel]) return []
 
-    const managers = ((live.metadata.managedFields ?? []) as { manager?: string }[]).map(
-      ({ manager }) => manager,
-    )
+    const managers = (live.metadata.managedFields ?? []).map(({ manager }) => manager)
 
     // An object without fields, such as a ServiceAccount, has no manager. In a shared namespace, a
     // replacement may use it.

@@ -1,6 +1,7 @@
 // Finds the Secrets in which a chart has generated a value, such as a password. Installing the
 // chart again generates another one, which does not open the data that the first one protects.
 
+import type { Secret } from '../../../client/kubernetes-config.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { ReleaseSource } from '../client.js'
 
@@ -12,10 +13,11 @@ const splitIntoWords = (text: string): string[] => text.match(/[\p{L}\p{N}\uFFFD
 const isPem = (value: string): boolean => value.trimStart().startsWith('-----BEGIN ')
 
 /** A new certificate with a new key does what the previous one did, so neither is included. */
-const listValues = ({ data = {} }: KubernetesObject): [key: string, value: string][] => {
-  const values = Object.entries(data as Record<string, string>).map(
-    ([key, encoded]): [string, string] => [key, Buffer.from(encoded, 'base64').toString()],
-  )
+const listValues = ({ data = {} }: Secret): [key: string, value: string][] => {
+  const values = Object.entries(data).map(([key, encoded]): [string, string] => [
+    key,
+    Buffer.from(encoded, 'base64').toString(),
+  ])
 
   const hasCertificate = values.some(([, value]) => value.includes('-----BEGIN CERTIFICATE-----'))
   return hasCertificate ? values.filter(([, value]) => !isPem(value)) : values

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '../../../base/sha256.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Job } from '../../../client/kubernetes-controller.js'
 import {
   getObjectKey,
   getQualifiedKind,
@@ -40,12 +41,9 @@ export const readJobRuns = async (
   const marker = record.get(getObjectKey(unfinishedMarker))
   const runs: JobRuns = { ...(marker?.runs as JobRuns | undefined) }
 
-  const isComplete = async (job: KubernetesObject): Promise<boolean> => {
+  const isComplete = async (job: Job): Promise<boolean> => {
     if (!marker) {
-      return (
-        isDeepStrictEqual(record.get(getObjectKey(job))?.spec, job.spec) &&
-        !(job.spec as { suspend?: boolean } | undefined)?.suspend
-      )
+      return isDeepStrictEqual(record.get(getObjectKey(job))?.spec, job.spec) && !job.spec?.suspend
     }
 
     const uid = runs[getJobRunKey(job)]

@@ -9,8 +9,12 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
-import { getApiGroupPath } from '../../../client/kubernetes-object.js'
+import type { Controller } from '../../../client/kubernetes-controller.js'
+import type { ApiGroupList, ApiResourceList } from '../../../client/kubernetes-discovery.js'
+import type { ApiService } from '../../../client/kubernetes-extension.js'
+import { getApiGroupPath, type LiveObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
+import type { OwnerReference } from '../../../model/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
 import { ProblemError, problem } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -24,11 +28,10 @@ type Client = Pick<KubernetesClient, 'list' | 'get'>
 const derivedResources = ['events', 'endpoints', 'endpointslices', 'leases']
 const inEveryNamespace = ['ConfigMap/kube-root-ca.crt', 'ServiceAccount/default']
 
-type OwnerReference = { uid: string; kind: string }
 type LostData = [loses: Loss['loses'], description: string]
 
 const getOwnerReferences = ({ metadata }: KubernetesObject): OwnerReference[] =>
-  (metadata.ownerReferences ?? []) as OwnerReference[]
+  metadata.ownerReferences ?? []
 
 /** Ignores a 404, because another step can delete a CRD while its objects are listed. */
 const ignoreNotFound = (error: unknown): undefined => {
@@ -44,12 +47,10 @@ const listAllObjects = async (
   client: Client,
   namespace: string | undefined,
 ): Promise<{ inventory: KubernetesObject[]; failures: string[] }> => {
-  const { groups } = await client.get<{
-    groups: { name: string; versions: { groupVersion: string }[] }[]
-  }>('/apis')
-  const { items } = await client.list<
-    KubernetesObject & { spec: { group?: string; service?: object } }
-  >('/apis/apiregistration.k8s.io/v1/apiservices')
+  const { groups } = await client.get<ApiGroupList>('/apis')
+  const { items } = await client.list<LiveObject<ApiService>>(
+    '/apis/apiregistration.k8s.io/v1/apiservices',
+  )
 
   // Skip aggregated APIs, because they may be down.
   const nonAggregatedGroups = groups.filter(
@@ -60,11 +61,7 @@ const listAllObjects = async (
 
   const listGroup = async (apiVersion: string): Promise<void> => {
     const group = getApiGroupPath(apiVersion)
-    const resourceList = await client
-      .get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(
-        group,
-      )
-      .catch(ignoreNotFound)
+    const resourceList = await client.get<ApiResourceList>(group).catch(ignoreNotFound)
 
     for (const { name, kind, namespaced, verbs } of resourceList?.resources ?? []) {
       if (namespace && !namespaced) continue
@@ -155,9 +152,8 @@ const findOwnData = (object: KubernetesObject, isKnown = false): LostData | unde
     : undefined
 }
 
-const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
-  (spec as { template?: { spec?: { hostNetwork?: boolean } } } | undefined)?.template?.spec
-    ?.hostNetwork === true
+const usesHostNetwork = ({ spec }: Controller): boolean =>
+  spec?.template?.spec?.hostNetwork === true
 
 interface RemovalOptions {
   areKnown?: boolean

@@ -9,6 +9,7 @@ import {
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
+import type { CustomResourceDefinition } from '../../../client/kubernetes-extension.js'
 import { formatObjectName, getQualifiedKind } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { ProblemError } from '../../../model/problem.js'
@@ -42,7 +43,7 @@ export const isDeclarationOf = (declared: KubernetesObject, live: KubernetesObje
 
 /** Whether the declared object would be deleted with the live one. */
 const dependsOn = (declared: KubernetesObject, live: KubernetesObject): boolean => {
-  const { group, names } = (live.spec ?? {}) as { group?: string; names?: { kind: string } }
+  const { group, names } = (live.spec ?? {}) as Partial<CustomResourceDefinition['spec']>
   const isItsCrd =
     live.kind === 'CustomResourceDefinition' &&
     getQualifiedKind(declared) === `${names?.kind}.${group}`

@@ -4,6 +4,8 @@
 import { isInPool } from '../../../base/ipv4.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
+import type { IpAddressPool } from '../../../client/kubernetes-metallb.js'
+import type { Service } from '../../../client/kubernetes-network.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
@@ -11,12 +13,7 @@ import type { ObjectReview } from '../../../steps/edits/managed-objects.js'
 import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { metallbNamespace } from '../render/metallb.js'
 
-interface Service extends KubernetesObject {
-  status?: { loadBalancer?: { ingress?: { ip?: string }[] } }
-}
-
-const getRanges = (pool: KubernetesObject): string[] | undefined =>
-  (pool.spec as { addresses?: string[] } | undefined)?.addresses
+const getRanges = (pool: IpAddressPool): string[] | undefined => pool.spec?.addresses
 
 const hasAddress = (pool: KubernetesObject, address: string): boolean =>
   (getRanges(pool) ?? []).some((text) => isInPool(address, text))

@@ -2,30 +2,22 @@
 // component should serve until they are ready.
 
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Controller } from '../../../client/kubernetes-controller.js'
+import type { Service, ServiceSpec } from '../../../client/kubernetes-network.js'
 import { formatObjectName, type KubernetesObject } from '../../../client/kubernetes-object.js'
 import { isServing, type Pod } from '../../../client/kubernetes-pod.js'
 import { ProblemError } from '../../../model/problem.js'
 import { addonDefaults } from '../settings.js'
 import { type Departure, isDeclarationOf } from './moves.js'
 
-interface PodSpec {
-  hostNetwork?: boolean
-  containers?: { ports?: { containerPort?: number; hostPort?: number; protocol?: string }[] }[]
-}
-
-interface ServiceSpec {
-  clusterIP?: string
-  selector?: Record<string, string>
-}
-
 export const listDeclaredObjects = ({ others }: Departure): KubernetesObject[] =>
   [...others.values()].flatMap((addon) => (addon instanceof ProblemError ? [] : addon.objects))
 
-const getServiceSpec = ({ kind, spec }: KubernetesObject): ServiceSpec =>
-  kind === 'Service' ? ((spec ?? {}) as ServiceSpec) : {}
+const getServiceSpec = ({ kind, spec }: Service): ServiceSpec =>
+  kind === 'Service' ? (spec ?? {}) : {}
 
-const listHostPorts = ({ spec }: KubernetesObject): string[] => {
-  const podSpec = (spec as { template?: { spec?: PodSpec } } | undefined)?.template?.spec
+const listHostPorts = ({ spec }: Controller): string[] => {
+  const podSpec = spec?.template?.spec
   const ports = (podSpec?.containers ?? []).flatMap((container) => container.ports ?? [])
 
   return ports.flatMap(({ containerPort, hostPort, protocol = 'TCP' }) => {

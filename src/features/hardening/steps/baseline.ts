@@ -1,38 +1,5 @@
-/** The parts of a pod that the baseline level of the Pod Security Standards restricts. */
-export interface PodTemplate {
-  metadata?: { annotations?: Record<string, string> | undefined }
-  spec?: PodSpec
-}
-
-interface PodSpec {
-  hostNetwork?: boolean
-  hostPID?: boolean
-  hostIPC?: boolean
-  volumes?: { hostPath?: object }[]
-  securityContext?: SecurityContext
-  containers?: Container[]
-  initContainers?: Container[]
-}
-
-interface SecurityContext {
-  privileged?: boolean
-  procMount?: string
-  capabilities?: { add?: string[] }
-  sysctls?: { name: string }[]
-  seccompProfile?: { type: string }
-  appArmorProfile?: { type: string }
-  seLinuxOptions?: { type?: string; user?: string; role?: string }
-  windowsOptions?: { hostProcess?: boolean }
-}
-
-type Handler = Partial<Record<'httpGet' | 'tcpSocket', { host?: string }>>
-
-interface Container
-  extends Partial<Record<'livenessProbe' | 'readinessProbe' | 'startupProbe', Handler>> {
-  securityContext?: SecurityContext
-  ports?: { hostPort?: number }[]
-  lifecycle?: { postStart?: Handler; preStop?: Handler }
-}
+import type { Container, Handler } from '../../../client/kubernetes-container.js'
+import type { PodTemplateSpec } from '../../../client/kubernetes-pod-spec.js'
 
 const allowedCapabilities =
   /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|SET(FCAP|GID|PCAP|UID)|SYS_CHROOT)$/
@@ -74,7 +41,7 @@ const listHandlers = ({
  * existing pods, and only before it enforces the level, so it would miss a CronJob or a Deployment
  * without replicas. A test compares this function with the API server.
  */
-export const findBaselineViolations = ({ metadata, spec = {} }: PodTemplate): string[] => {
+export const findBaselineViolations = ({ metadata, spec = {} }: PodTemplateSpec): string[] => {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])]
   const contexts = [spec, ...containers].flatMap(({ securityContext }) => securityContext ?? [])
   const hasAppArmorAnnotation = Object.entries(metadata?.annotations ?? {}).some(

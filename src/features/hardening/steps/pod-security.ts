@@ -3,7 +3,8 @@
 // remove the labels when the profile is switched off.
 
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { getNamespacePath } from '../../../client/kubernetes-object.js'
+import type { Service } from '../../../client/kubernetes-network.js'
+import { getNamespacePath, type LiveObject } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
@@ -79,10 +80,10 @@ const listMarkedNamespaces = async (
 const warnOfExternalIps = async (ctx: StepContext): Promise<void> => {
   if (!admissionPlugins(ctx.cluster).includes('DenyServiceExternalIPs')) return
 
-  const { items } = await queryApiServer(ctx, (client) => client.list('/api/v1/services'))
-  const services = items.filter(
-    ({ spec }) => (spec as { externalIPs?: string[] }).externalIPs?.length,
+  const { items } = await queryApiServer(ctx, (client) =>
+    client.list<LiveObject<Service>>('/api/v1/services'),
   )
+  const services = items.filter(({ spec }) => spec.externalIPs?.length)
   const names = services
     .map(({ metadata }) => `Service ${metadata.namespace}/${metadata.name}`)
     .join(', ')

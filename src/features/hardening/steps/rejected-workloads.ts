@@ -1,6 +1,9 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
-import { isMirrorPod } from '../../../client/kubernetes-pod.js'
-import { findBaselineViolations, type PodTemplate } from './baseline.js'
+import type { Controller } from '../../../client/kubernetes-controller.js'
+import type { LiveObject } from '../../../client/kubernetes-object.js'
+import { isMirrorPod, type Pod } from '../../../client/kubernetes-pod.js'
+import type { ObjectMeta } from '../../../model/kubernetes-object.js'
+import { findBaselineViolations } from './baseline.js'
 
 export const enforceLabel = 'pod-security.kubernetes.io/enforce'
 
@@ -11,17 +14,9 @@ export interface RejectedWorkload {
   reasons: string[]
 }
 
-interface Workload {
-  metadata: PodTemplate['metadata'] & {
-    uid: string
-    name: string
-    namespace: string
-    ownerReferences?: { uid: string; kind: string; name: string; controller?: boolean }[]
-  }
-  spec: PodTemplate['spec'] & {
-    template?: PodTemplate
-    jobTemplate?: { spec: { template: PodTemplate } }
-  }
+/** A pod, or a controller of pods. */
+type Workload = LiveObject<Pod & Controller> & {
+  metadata: Required<Pick<ObjectMeta, 'namespace'>>
 }
 
 const collections = {
@@ -65,10 +60,7 @@ export const findRejectedWorkloads = async (
     )
   const byUid = new Map(workloads.map((workload) => [workload.metadata.uid, workload]))
 
-  const getTopControllerName = (
-    { kind, metadata }: Workload & { kind: string },
-    depth = 0,
-  ): string => {
+  const getTopControllerName = ({ kind, metadata }: Workload, depth = 0): string => {
     const owner = metadata.ownerReferences?.find(({ controller }) => controller)
     // Owner references can form a cycle, so limit the depth.
     const parent = owner && depth < 5 ? byUid.get(owner.uid) : undefined
@@ -80,7 +72,7 @@ export const findRejectedWorkloads = async (
   const rejectedByName = new Map<string, RejectedWorkload>()
   for (const workload of workloads) {
     const reasons = findBaselineViolations(
-      workload.spec.jobTemplate?.spec.template ?? workload.spec.template ?? workload,
+      workload.spec.jobTemplate?.spec?.template ?? workload.spec.template ?? workload,
     )
     if (reasons.length === 0) continue
 

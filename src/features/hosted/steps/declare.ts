@@ -9,6 +9,7 @@ import {
   type KubernetesClient,
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
+import type { Namespace } from '../../../client/kubernetes-namespace.js'
 import { nodes } from '../../../model/cluster.js'
 import { problem, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -135,12 +136,12 @@ export const buildHostedObjectSet = async (ctx: StepContext): Promise<ObjectSet 
   }
 }
 
-const isTerminating = (object: { metadata: object } | undefined): boolean =>
+const isTerminating = (object: Pick<KubernetesObject, 'metadata'> | undefined): boolean =>
   object !== undefined && 'deletionTimestamp' in object.metadata
 
 /** The conditions of a terminating namespace name the objects and finalizers that remain. */
-const describeDeletion = (name: string, namespace: KubernetesObject | undefined): string => {
-  const status = namespace?.status as { conditions?: Record<string, string>[] } | undefined
+const describeDeletion = (name: string, namespace: Namespace | undefined): string => {
+  const status = namespace?.status
   const obstacle = status?.conditions?.findLast((condition) => condition.status === 'True')
 
   return `the namespace ${name} to be deleted${obstacle ? ` (${obstacle.message})` : ''}`

@@ -2,6 +2,8 @@
 
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Deployment } from '../../../client/kubernetes-controller.js'
+import type { LiveObject } from '../../../client/kubernetes-object.js'
 import { compareVersions } from '../../../config/version-change.js'
 import { problemError } from '../../../model/problem.js'
 import { toPodFacts } from '../../../observe/objects.js'
@@ -105,7 +107,7 @@ const replacePods = async (ctx: StepContext, component: HostedComponent): Promis
 
   const patch = (body: object) =>
     queryHost(ctx, (client) =>
-      client.patch<{ spec: { replicas: number } }>(path, body, { type: 'strategic' }),
+      client.patch<LiveObject<Deployment, 'replicas'>>(path, body, { type: 'strategic' }),
     )
 
   // An interrupted command may have left a different maxUnavailable.

@@ -2,6 +2,7 @@
 // recorded clusters, any of which may have created objects.
 
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
+import type { Controller } from '../../../client/kubernetes-controller.js'
 import { formatObjectName } from '../../../client/kubernetes-object.js'
 import {
   getApplicationName,
@@ -11,6 +12,7 @@ import {
   type Pod,
   podName,
 } from '../../../client/kubernetes-pod.js'
+import type { PodSpec } from '../../../client/kubernetes-pod-spec.js'
 import { readRecord } from '../../../client/kubernetes-record.js'
 import { parseManifestObjects } from '../../../config/manifest.js'
 import type { Cluster } from '../../../model/cluster.js'
@@ -26,14 +28,9 @@ import {
 } from '../../addons/steps/releases.js'
 import { usesOwnPlugin } from '../model.js'
 
-interface PodSpec {
-  hostNetwork?: boolean
-  volumes?: { hostPath?: { path: string } }[]
-}
-
 /** Of a pod, or of the template of a workload. */
-const getPodSpec = (object: KubernetesObject): PodSpec => {
-  const spec = (object.spec ?? {}) as PodSpec & { template?: { spec?: PodSpec } }
+const getPodSpec = (object: Pod & Controller): PodSpec => {
+  const spec: PodSpec & Controller['spec'] = object.spec ?? {}
   return spec.template?.spec ?? spec
 }
 

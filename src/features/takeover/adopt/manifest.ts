@@ -1,29 +1,19 @@
 import { posix } from 'node:path'
 import type { Mapping } from '../../../base/merge.js'
+import type { Container } from '../../../client/kubernetes-container.js'
+import type { PodSpec } from '../../../client/kubernetes-pod-spec.js'
 import { findHostFileText } from '../../../model/discovery.js'
 import { type Host, parseFlagValues, parseYamlMapping } from './draft.js'
 import { type StaticPod, staticPods } from './kubeadm-defaults.js'
-
-export interface Container extends Mapping {
-  name: string
-  image?: string
-  command?: string[]
-  args?: string[]
-  env?: { name: string; value?: string }[]
-  volumeMounts?: { name: string; mountPath: string; subPath?: string }[]
-}
 
 /** The manifest of a static pod on one machine. */
 export interface Manifest {
   host: Host
   path: string
   metadata: Mapping
-  spec: Mapping & {
-    containers: Container[]
-    volumes?: { name: string; hostPath?: { path: string } }[]
-  }
+  spec: Mapping & Pick<PodSpec, 'volumes'> & { containers: (Container & Mapping)[] }
   /** The container that runs the component. */
-  container: Container
+  container: Container & Mapping
   flags: Record<string, string[]>
 }
 

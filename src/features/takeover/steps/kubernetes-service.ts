@@ -3,6 +3,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { EndpointSlice } from '../../../client/kubernetes-network.js'
 import { queryApiServer } from '../../../drain/access.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import { kubernetesServiceObjects } from '../../../render/kubernetes-service.js'
@@ -20,10 +21,6 @@ const sparePath = slicePath.replace(/kubernetes$/, spareName)
 const everyMs = 200
 const requestOptions = { deadlineMs: 2000 }
 
-interface Slice {
-  endpoints?: { addresses: string[] }[] | null
-}
-
 /** Sends pods to the endpoint, unless the Service has the address of another API server. */
 const ensureServiceAddress = async (
   { cluster }: StepContext,
@@ -31,7 +28,7 @@ const ensureServiceAddress = async (
   machine: string,
 ): Promise<void> => {
   const { address } = getMachineByName(cluster.machines, machine)
-  const endpoints = (await client.find<Slice>(slicePath, requestOptions))?.endpoints ?? []
+  const endpoints = (await client.find<EndpointSlice>(slicePath, requestOptions))?.endpoints ?? []
   if (endpoints.some(({ addresses }) => !addresses.includes(address))) return
 
   const objects = kubernetesServiceObjects(cluster)

@@ -4,7 +4,7 @@
 import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
-import { nodeLeasesPath } from '../../../client/kubernetes-lease.js'
+import { type Lease, nodeLeasesPath } from '../../../client/kubernetes-lease.js'
 import {
   isLongRunning,
   isPodTerminating,
@@ -96,9 +96,7 @@ const waitForFreshStatus = async (
   const leasePath = `${nodeLeasesPath}/${node}`
 
   const readRenewTime = async (): Promise<string | undefined> => {
-    const lease = await queryApiServer(access, (client) =>
-      client.find<{ spec?: { renewTime?: string } }>(leasePath),
-    )
+    const lease = await queryApiServer(access, (client) => client.find<Lease>(leasePath))
     return lease?.spec?.renewTime
   }
 
