@@ -8,6 +8,7 @@ import {
   etcdMachines,
   getTopology,
   hasEtcdPod,
+  isNode,
   isSameMachine,
   type MachineSpec,
 } from '../model/cluster.js'
@@ -118,9 +119,7 @@ export const findMissingEtcdMembers = (applied: Cluster, desired: Cluster): Mach
  */
 const listEffectiveRoles = ({ roles }: MachineSpec): string[] => {
   const serverRoles = (['control-plane', 'etcd'] as const).filter((role) => roles.includes(role))
-  return roles.includes('control-plane') || roles.includes('worker')
-    ? [...serverRoles, 'worker']
-    : serverRoles
+  return isNode({ roles }) ? [...serverRoles, 'worker'] : serverRoles
 }
 
 /**

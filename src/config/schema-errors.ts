@@ -3,13 +3,14 @@
 // instead of its value.
 
 import { z } from 'zod'
+import { isMapping } from '../base/merge.js'
 import { findNearestWord } from '../base/nearest-word.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
 import { fieldTable, findNearestFieldRow, secretType, toPlainPath, toTablePath } from './fields.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from './finding.js'
 import { findEquivalentField, findValueHint, isSameWord } from './other-tools.js'
 import { type Wire, wireSchema } from './v1alpha1.js'
-import { chooseVariant, getSchemaAt, isMapping, listVariantsAt } from './walk.js'
+import { chooseVariant, getSchemaAt, listVariantsAt } from './walk.js'
 
 type Issue = z.core.$ZodIssue
 

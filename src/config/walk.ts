@@ -2,12 +2,10 @@
 // resolved to their closest variant.
 
 import { z } from 'zod'
+import { isMapping } from '../base/merge.js'
 import type { FieldPath } from './finding.js'
 
 type Schema = z.core.$ZodType
-
-export const isMapping = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** The variant of a union that a value was probably meant as. */
 export const chooseVariant = (options: readonly Schema[], value: unknown): Schema | undefined => {

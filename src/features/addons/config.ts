@@ -2,12 +2,12 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
+import { isMapping } from '../../base/merge.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../../config/finding.js'
 import { parseLooseDocuments } from '../../config/loose-yaml.js'
 import { parseAddonObjects } from '../../config/manifest.js'
 import { validateManifestFile } from '../../config/rules/files.js'
 import type { Rule } from '../../config/rules/rule.js'
-import { isMapping } from '../../config/walk.js'
 import { addonDefaults, type Chart } from './settings.js'
 
 const addonsPath = (...path: FieldPath): FieldPath => ['spec', 'addons', ...path]

@@ -3,11 +3,12 @@
 
 import { parse, stringify } from 'yaml'
 import { z } from 'zod'
+import { isMapping } from '../../base/merge.js'
 import { discardError } from '../../base/trace.js'
 import { fieldTable } from '../../config/fields.js'
 import type { FieldPath } from '../../config/finding.js'
 import { wireSchema } from '../../config/v1alpha1.js'
-import { getSchemaAt, isMapping } from '../../config/walk.js'
+import { getSchemaAt } from '../../config/walk.js'
 import { filterUrl, hidden, isQuantity } from '../../log-filter/tokens.js'
 
 /**

@@ -1,7 +1,7 @@
 // Redacts journal events, check results and errors for a bug report. The name of a field decides
 // whether its text is kept, redacted like a log, or hidden.
 
-import { isMapping } from '../../config/walk.js'
+import { isMapping } from '../../base/merge.js'
 import { filterLog } from '../../log-filter/log.js'
 import { hideData } from '../../log-filter/text.js'
 import { filterValue, hidden, type PublicNames } from '../../log-filter/tokens.js'

@@ -1,9 +1,9 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isMapping } from '../../../base/merge.js'
 import { sha256 } from '../../../base/sha256.js'
 import { parseLooseDocuments } from '../../../config/loose-yaml.js'
 import { readSecret } from '../../../config/secret.js'
-import { isMapping } from '../../../config/walk.js'
 import { hideSecrets, secretPlaceholder } from '../../../steps/edits/hide-secrets.js'
 import type { Chart } from '../settings.js'
 
