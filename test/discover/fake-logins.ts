@@ -1,6 +1,6 @@
 import { Logins, type SshRoute } from '../../src/discover/logins.js'
-import { FakeMachine } from '../../src/machine/fake.js'
 import { problemError } from '../../src/model/problem.js'
+import { FakeMachine } from '../support/fake-machine.js'
 
 export interface FakeLoginHost {
   name: string

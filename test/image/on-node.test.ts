@@ -2,10 +2,10 @@ import { expect, it } from 'vitest'
 import { addLoadedImages, readLoadedImages } from '../../src/image/loaded.js'
 import { compareNodeImages, reconcileNodeImages } from '../../src/image/on-node.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
-import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { buildImageStoreAccess } from '../../src/steps/loaded-images.js'
 import { released } from '../features/takeover/clusters.js'
+import { FakeMachine } from '../support/fake-machine.js'
 import { createTestImage, useTempDirectories } from './images.js'
 
 const newDirectory = useTempDirectories()

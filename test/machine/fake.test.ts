@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { FakeMachine, fakeFleet, type Responder } from '../../src/machine/fake.js'
+import { FakeMachine, fakeFleet, type Responder } from '../support/fake-machine.js'
 import { machineContract } from './contract.js'
 
 /**

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import type { Clock } from '../../src/base/clock.js'
-import { FakeMachine } from '../../src/machine/fake.js'
 import { respondsEventually } from '../../src/machine/responds.js'
 import { toSshConnectionError } from '../../src/machine/ssh-errors.js'
+import { FakeMachine } from '../support/fake-machine.js'
 
 const login = { name: 'w-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false }
 

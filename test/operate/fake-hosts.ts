@@ -1,6 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { onTestFinished, vi } from 'vitest'
-import { FakeMachine, type Responder } from '../../src/machine/fake.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Plan } from '../../src/model/plan.js'
@@ -13,6 +12,7 @@ import { openPki } from '../../src/pki/pki.js'
 import { identityFile } from '../../src/render/identity.js'
 import { startRun } from '../../src/run/journal.js'
 import { writeReadyKeys } from '../pki/ready.js'
+import { FakeMachine, type Responder } from '../support/fake-machine.js'
 import { buildChangeRecord } from './state-root.js'
 
 const runningCommands: Promise<unknown>[] = []

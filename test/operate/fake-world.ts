@@ -1,7 +1,6 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fakeFleet, type Responder } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Emit } from '../../src/model/event.js'
 import { openSession, type Session } from '../../src/operate/access/session.js'
@@ -15,6 +14,7 @@ import type { StepWork } from '../../src/steps/step.js'
 import { balancerConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
 import { bootstrap } from '../plan/bootstrap.js'
+import { fakeFleet, type Responder } from '../support/fake-machine.js'
 
 const parseUnitNames = (text: string): string[] =>
   text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
-import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { listPackagedBinaries } from '../../src/operate/reconcile/install/packages.js'
 import { parseHostFacts } from '../../src/preflight/facts.js'
@@ -10,6 +9,7 @@ import { services } from '../../src/preflight/rules/software.js'
 import { firewallScript, renderExtraPortsVariable } from '../../src/render/firewall-ports.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { withVipManagerGuard } from '../../src/steps/vip-manager-in-use.js'
+import { fakeFleet } from '../support/fake-machine.js'
 
 const balancer = (n: number): MachineSpec => ({
   name: `lb-${n}`,

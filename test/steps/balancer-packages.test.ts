@@ -3,13 +3,13 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { fakeFleet } from '../../src/machine/fake.js'
 import { packageScript } from '../../src/machine/package-script.js'
 import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/balancer-packages.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { balancerConfigPaths } from '../../src/steps/units.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { stacked } from '../render/clusters.js'
+import { fakeFleet } from '../support/fake-machine.js'
 
 it('reads what apt would install, and what an interrupted update has left', () => {
   const text = `Stale

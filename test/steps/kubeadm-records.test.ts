@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { fakeFleet } from '../../src/machine/fake.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
+import { fakeFleet } from '../support/fake-machine.js'
 import { withEachRequestTimingOut } from './slow-api.js'
 
 const cluster = defaultCluster()

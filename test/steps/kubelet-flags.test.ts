@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
-import { fakeFleet } from '../../src/machine/fake.js'
 import { formatBundleStamp, uploadStamp } from '../../src/steps/binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import { stepWork } from '../../src/steps/work.js'
 import { demo } from '../support/demo.js'
+import { fakeFleet } from '../support/fake-machine.js'
 
 const upload = stepWork['machines/upload']
 const stamp = (digest) => sha256(formatBundleStamp(digest, 'worker'))

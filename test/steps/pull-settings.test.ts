@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
-import { FakeMachine } from '../../src/machine/fake.js'
 import { validatePullPasswords } from '../../src/operate/reconcile/validation/pull-passwords.js'
 import { containerdFiles } from '../../src/render/containerd.js'
 import { firewallScript } from '../../src/render/firewall-ports.js'
 import { noProxy } from '../../src/render/proxy.js'
 import { configureMachine } from '../../src/steps/machines.js'
 import { clearPendingUnitsScript } from '../../src/steps/pending-units.js'
+import { FakeMachine } from '../support/fake-machine.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-pulls-'))
 afterAll(() => rmSync(dir, { recursive: true }))

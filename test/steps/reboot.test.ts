@@ -3,7 +3,6 @@ import { isCordoned, type Node } from '../../src/client/kubernetes-node.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { cordon } from '../../src/drain/cordon.js'
 import { hasAwayTaint } from '../../src/drain/daemon-pods.js'
-import { fakeFleet } from '../../src/machine/fake.js'
 import { controlPlanes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { expandStages } from '../../src/plan/expand.js'
@@ -12,6 +11,7 @@ import { planRollout } from '../../src/plan/rollout.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { buildRebootWork, listBootNeeds } from '../../src/steps/reboot.js'
 import { ModelCluster } from '../drain/support/model.js'
+import { fakeFleet } from '../support/fake-machine.js'
 
 const cluster = defaultCluster()
 let model: ModelCluster

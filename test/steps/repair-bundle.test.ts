@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
 import { listInstalledBinaryPaths, readPins, selectPins } from '../../src/bundle/pins.js'
-import { fakeFleet } from '../../src/machine/fake.js'
 import { formatBundleStamp, mixedBundleStamp } from '../../src/steps/binaries.js'
 import { balancerBinaryPaths } from '../../src/steps/packaged-binaries.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import { stepWork } from '../../src/steps/work.js'
 import { demo } from '../support/demo.js'
+import { fakeFleet } from '../support/fake-machine.js'
 
 const upload = stepWork['machines/upload']
 const install = stepWork['machines/install']

@@ -13,8 +13,8 @@ import {
 import { faultTable } from '../../../src/drill/faults/table.js'
 import type { Lab } from '../../../src/lab/lab.js'
 import { labPaths } from '../../../src/lab/paths.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { example } from './support/examples.js'
 import '../../support/compile.js'
 

@@ -4,8 +4,8 @@ import {
   parseFaultLeftovers,
   undoOpenFaults,
 } from '../../../src/drill/faults/undo-open-faults.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { runProcess } from '../../../src/machine/process.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { example } from './support/examples.js'
 
 const cluster = example('stacked')

@@ -21,9 +21,9 @@ import {
   sharedKeysPath,
 } from '../../../src/features/encryption/render.js'
 import { encryptsSecrets } from '../../../src/features/hardening/model.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { stacked } from '../../render/clusters.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
 afterAll(() => rmSync(root, { recursive: true }))

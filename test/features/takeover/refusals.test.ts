@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../../src/base/sha256.js'
 import { validateTakeover } from '../../../src/features/takeover/operate/validate.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { runIdentityGuards } from '../../../src/operate/change/guards.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
 import {
@@ -11,6 +10,7 @@ import {
   passingCheck,
 } from '../../operate/baseline.js'
 import { buildChangeRecord } from '../../operate/state-root.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { adopted, keep, released } from './clusters.js'
 
 const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'

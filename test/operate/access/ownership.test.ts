@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { requireOwnership } from '../../../src/operate/access/ownership.js'
 import { writeApplied, writeIntended } from '../../../src/operate/state/applied.js'
@@ -13,6 +12,7 @@ import { readCertificate } from '../../../src/pki/cas.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../../src/pki/rotation.js'
 import { caDigest } from '../../../src/render/identity.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const cluster: Cluster = { ...defaultCluster(), name: 'prod' }
 let root: string

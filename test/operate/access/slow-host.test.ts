@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { openSession } from '../../../src/operate/access/session.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-slow-host-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))

@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
 import {
   checkRestore,
@@ -27,6 +26,7 @@ import {
   type RestoredData,
 } from '../../../src/steps/restore.js'
 import { demo } from '../../support/demo.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { listProblemNames } from '../baseline.js'
 import { buildChangeRecord } from '../state-root.js'
 

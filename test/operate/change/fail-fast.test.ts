@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest'
-import { FakeMachine } from '../../../src/machine/fake.js'
 import { isUnreachableError } from '../../../src/machine/ssh-errors.js'
 import { problemError } from '../../../src/model/problem.js'
 import { openConnections } from '../../../src/observe/connections.js'
@@ -8,6 +7,7 @@ import { createChecksWork } from '../../../src/operate/change/check-steps.js'
 import { createFailFastFleet } from '../../../src/operate/change/fail-fast.js'
 import { SimulatedCluster } from '../../check/support/simulated-cluster.js'
 import { demo } from '../../support/demo.js'
+import { FakeMachine } from '../../support/fake-machine.js'
 import { buildBaseline, failingCheck, passingCheck } from '../baseline.js'
 
 const login = { address: '10.99.0.23', user: 'root', port: 22, said: 'no' }

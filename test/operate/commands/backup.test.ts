@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { type Cluster, controlPlanes } from '../../../src/model/cluster.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
 import { readFlagFiles } from '../../../src/operate/backup/save-backup.js'
@@ -14,6 +13,7 @@ import { readCertificate } from '../../../src/pki/cas.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { caDigest } from '../../../src/render/identity.js'
 import { demo } from '../../support/demo.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-backup-'))
 

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { renderRecoveryWarning } from '../../../src/cli/commands/recover.js'
-import { FakeMachine } from '../../../src/machine/fake.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { toSshConnectionError } from '../../../src/machine/ssh-errors.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
@@ -13,6 +12,7 @@ import {
   requireRecoveryNeeded,
   type SurvivingEtcdData,
 } from '../../../src/operate/commands/recover.js'
+import { FakeMachine } from '../../support/fake-machine.js'
 
 const copy = (machine: string) => ({
   machine,

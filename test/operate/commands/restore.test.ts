@@ -8,7 +8,6 @@ import { openBackupLocation } from '../../../src/backup/location.js'
 import { backupName, type Manifest } from '../../../src/backup/manifest.js'
 import { packBackup } from '../../../src/backup/pack.js'
 import { renderRestoreWarning } from '../../../src/cli/commands/restore.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { problemError } from '../../../src/model/problem.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
@@ -25,6 +24,7 @@ import { openPki } from '../../../src/pki/pki.js'
 import { caDigest } from '../../../src/render/identity.js'
 import { startRun } from '../../../src/run/journal.js'
 import { demo } from '../../support/demo.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restore-'))
 

@@ -1,7 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { findPreviousBalancers } from '../../../src/operate/access/balancer-changes.js'
 import { createTarget } from '../../../src/operate/access/cluster-target.js'
@@ -22,6 +21,7 @@ import type { ChangeRecord } from '../../../src/operate/state/change-record.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { intendedPath } from '../../../src/render/identity.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { buildChangeRecord, newStateForEachTest } from '../state-root.js'
 
 newStateForEachTest()

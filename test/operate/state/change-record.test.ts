@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import type { ProblemError } from '../../../src/model/problem.js'
 import { createTarget } from '../../../src/operate/access/cluster-target.js'
@@ -12,6 +11,7 @@ import { getBackupAppliedChange } from '../../../src/operate/state/saved-cluster
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { examples } from '../../drill/faults/support/examples.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { buildChangeRecord, newStateForEachTest } from '../state-root.js'
 
 newStateForEachTest()

@@ -1,7 +1,6 @@
 import { mkdirSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import {
   readApplied,
   readRecordedDigest,
@@ -11,6 +10,7 @@ import {
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { appliedPath, intendedPath } from '../../../src/render/identity.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { newStateForEachTest } from '../state-root.js'
 
 newStateForEachTest()

@@ -9,7 +9,6 @@ import {
   withReadKey,
 } from '../../../src/features/encryption/pki.js'
 import { readEncryption } from '../../../src/features/encryption/render.js'
-import { type FakeMachine, fakeFleet } from '../../../src/machine/fake.js'
 import type { Fleet } from '../../../src/machine/fleet.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import type { EventBody } from '../../../src/model/event.js'
@@ -35,6 +34,7 @@ import {
 import { startRun } from '../../../src/run/journal.js'
 import { writeReadyKeys } from '../../pki/ready.js'
 import { named, stacked } from '../../render/clusters.js'
+import { type FakeMachine, fakeFleet } from '../../support/fake-machine.js'
 
 /** What guest/observe/owner.sh prints. */
 const respondWithOwner = (_: string, { files }: FakeMachine): { stdout: string } => {

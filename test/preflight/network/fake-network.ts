@@ -1,4 +1,4 @@
-import type { Responder } from '../../../src/machine/fake.js'
+import type { Responder } from '../../support/fake-machine.js'
 
 /** Stands in for guest/preflight/packets.pl on fake machines. By default, everything arrives. */
 export const createFakeNetwork = ({

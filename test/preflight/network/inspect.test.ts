@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { loadCluster } from '../../../src/config/load.js'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { withoutMachines } from '../../../src/model/cluster.js'
 import { inspectNetwork } from '../../../src/preflight/network/inspect.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 import { createFakeNetwork } from './fake-network.js'
 import { pasteFields } from './paste.js'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { FakeMachine } from '../../../src/machine/fake.js'
 import { compareThreeWay, diffLines } from '../../../src/steps/edits/compare.js'
 import { readFileVersions, withRecords } from '../../../src/steps/edits/last-written.js'
+import { FakeMachine } from '../../support/fake-machine.js'
 
 describe('three versions of a file', () => {
   const decide = (

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { FakeMachine } from '../../../src/machine/fake.js'
 import { identityPath } from '../../../src/render/identity.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
 import { configureMachine } from '../../../src/steps/machines.js'
 import { clearPendingUnitsScript } from '../../../src/steps/pending-units.js'
+import { FakeMachine } from '../../support/fake-machine.js'
 
 const configPath = '/var/lib/kubelet/config.yaml'
 const keyPath = '/var/lib/kubelet/pki/kubelet.key'

@@ -1,10 +1,10 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { applyNetworkPlugin, declareObjects } from '../../../src/steps/cluster-objects.js'
 import { uploadKubeadmConfig } from '../../../src/steps/kubeadm-records.js'
 import { clusterWithPool } from '../../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const corefile = '/api/v1/namespaces/kube-system/configmaps/coredns'
 const coredns = '/apis/apps/v1/namespaces/kube-system/deployments/coredns'

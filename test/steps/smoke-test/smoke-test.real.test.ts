@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { fakeFleet } from '../../../src/machine/fake.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
 import { findTestPodRejection } from '../../../src/observe/restrictions.js'
 import { probeNamespace } from '../../../src/render/probe.js'
@@ -18,6 +17,7 @@ import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { catchProblem, createAddonContext } from '../../features/addons/support/addons.js'
 import { demo } from '../../support/demo.js'
+import { fakeFleet } from '../../support/fake-machine.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 

@@ -20,9 +20,9 @@ import { withRecordLock } from '../../../../src/drill/faults/inject/revert-lab-f
 import { renderArmScript } from '../../../../src/drill/faults/inject/undo-timer.js'
 import { faultTable } from '../../../../src/drill/faults/table.js'
 import { labPaths } from '../../../../src/lab/paths.js'
-import { type FakeMachine, fakeFleet } from '../../../../src/machine/fake.js'
 import { guestScript } from '../../../../src/machine/guest-script.js'
 import { guestFile } from '../../../../src/package.js'
+import { type FakeMachine, fakeFleet } from '../../../support/fake-machine.js'
 import { example } from '../support/examples.js'
 
 const cluster = example('stacked')

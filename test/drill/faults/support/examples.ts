@@ -2,8 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { loadCluster } from '../../../../src/config/load.js'
 import { buildDrillScope } from '../../../../src/drill/faults/scope.js'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import { type Cluster, controlPlanes, nodes } from '../../../../src/model/cluster.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 const directory = resolve(import.meta.dirname, '../../../../examples')
 /** This example refers to files that the user must provide, so it cannot be loaded. */

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { withComponentRemoval } from '../../../../src/features/addons/steps/disabled-components.js'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import { declareObjects } from '../../../../src/steps/cluster-objects.js'
 import { clusterWithPool } from '../../../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 const step = withComponentRemoval(declareObjects)
 const namespace = '/api/v1/namespaces/metallb-system'

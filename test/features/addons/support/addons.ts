@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import { demo } from '../../../support/demo.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 export const createAddonContext = (server, addons, overrides = {}) => ({
   cluster: { ...demo, addons },

@@ -5,11 +5,11 @@ import { installGuestRoutes } from '../../../../src/features/hosted/steps/declar
 import { requireHostAccess } from '../../../../src/features/hosted/steps/host-nodes.js'
 import { sendHostedImages } from '../../../../src/features/hosted/steps/images.js'
 import { changeHostedVersion } from '../../../../src/features/hosted/steps/version.js'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import { problemError } from '../../../../src/model/problem.js'
 import type { StepContext } from '../../../../src/steps/context.js'
 import { demo } from '../../../support/demo.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 const [oldVersion, newVersion] = ['v1.36.3', 'v1.37.3']
 

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import type { Bundle } from '../../../../src/bundle/ensure.js'
 import { defaultCluster } from '../../../../src/config/init.js'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import { createBundles } from '../../../../src/operate/reconcile/install/bundles-by-architecture.js'
 import {
   createBundleUploader,
@@ -13,6 +12,7 @@ import {
   uploadSelectedBinaries,
 } from '../../../../src/operate/reconcile/install/upload.js'
 import { uploadDir, uploadStamp } from '../../../../src/steps/binaries.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 const mib = 1024 ** 2
 const dir = mkdtempSync(join(tmpdir(), 'quorate-upload-'))

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { renderInitialClusterFile } from '../../../../src/config/init.js'
 import { loadCluster } from '../../../../src/config/load.js'
-import { fakeFleet } from '../../../../src/machine/fake.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import type { Problem } from '../../../../src/model/problem.js'
 import type { ChangeContext } from '../../../../src/operate/change/context.js'
@@ -19,6 +18,7 @@ import { openPki } from '../../../../src/pki/pki.js'
 import { caDigest } from '../../../../src/render/identity.js'
 import { largeDisk } from '../../../preflight/large-disk.js'
 import { createFakeNetwork } from '../../../preflight/network/fake-network.js'
+import { fakeFleet } from '../../../support/fake-machine.js'
 
 const buildTestCluster = (workers: number): Cluster => {
   const { cluster } = loadCluster(

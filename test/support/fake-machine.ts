@@ -1,10 +1,10 @@
 import type { Duplex } from 'node:stream'
-import { sha256 } from '../base/sha256.js'
-import type { FileSpec } from '../model/managed-file.js'
-import { problemError } from '../model/problem.js'
-import type { Fleet } from './fleet.js'
-import type { CommandResult, Machine, RunOptions } from './machine.js'
-import { formatShellCommand } from './process.js'
+import { sha256 } from '../../src/base/sha256.js'
+import type { Fleet } from '../../src/machine/fleet.js'
+import type { CommandResult, Machine, RunOptions } from '../../src/machine/machine.js'
+import { formatShellCommand } from '../../src/machine/process.js'
+import type { FileSpec } from '../../src/model/managed-file.js'
+import { problemError } from '../../src/model/problem.js'
 
 /** Returns the result of a script on a fake machine. Undefined = "exit 0, no output". */
 export type Responder = (
