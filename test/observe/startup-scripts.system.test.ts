@@ -132,7 +132,8 @@ describe.runIf(mayMount())('before a reboot', () => {
       readers: '',
     })
 
-    expect(collectFindings(script, '', /^(boot|not-enabled|missing) /).split('\n')).toEqual([
+    const setup = "echo 'echo not-found' > /run/systemctl; chmod +x /run/systemctl"
+    expect(collectFindings(script, setup, /^(boot|not-enabled|missing) /).split('\n')).toEqual([
       'boot absent.service is missing',
       'not-enabled absent.service',
       'boot /etc/absent.conf is missing or empty',
