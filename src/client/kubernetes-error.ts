@@ -1,6 +1,7 @@
 import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
 import type { HttpResponse } from './http.js'
+import type { Status } from './kubernetes-object.js'
 import { TransportError } from './transport.js'
 
 /**
@@ -52,12 +53,7 @@ export const parseApiError = (
   operation: string,
 ): ApiError => {
   try {
-    const statusObject = JSON.parse(body) as {
-      code?: number
-      reason?: string
-      message?: string
-      kind?: string
-    }
+    const statusObject = JSON.parse(body) as Status
     if (statusObject && typeof statusObject === 'object') {
       return new ApiError(
         statusObject.code ?? status,

@@ -5,7 +5,9 @@ import { X509Certificate } from 'node:crypto'
 import { basename } from 'node:path/posix'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
+import type { ApiGroupList } from '../client/kubernetes-discovery.js'
 import { ApiError, parseJsonResponse } from '../client/kubernetes-error.js'
+import type { Endpoint } from '../client/kubernetes-network.js'
 import type { DiscoveredApi, DiscoveredObject, Discovery } from '../model/discovery.js'
 import { ApiClient, type ApiTarget } from './api-client.js'
 import { parseDiscoveredCertificates } from './certificates.js'
@@ -27,14 +29,12 @@ const pluginPolicyPaths = [
 ]
 
 const withoutManagedFields = ({ metadata, ...object }: DiscoveredObject): DiscoveredObject => {
-  const { managedFields: _, ...rest } = metadata as DiscoveredObject['metadata'] & {
-    managedFields?: unknown
-  }
+  const { managedFields: _, ...rest } = metadata
   return { ...object, metadata: rest }
 }
 
 const listSliceAddresses = ({ endpoints, ports }: DiscoveredObject): string[] =>
-  (endpoints ?? []).flatMap(({ addresses }: { addresses: string[] }) =>
+  (endpoints ?? []).flatMap(({ addresses }: Endpoint) =>
     addresses.map((address) => `${address}:${ports?.[0]?.port}`),
   )
 
@@ -83,7 +83,7 @@ export const discoverApi = async (
 
   // The server authorizes a request before it looks up the kind, so request only kinds that exist.
   const listPluginPolicies = async (): Promise<DiscoveredObject[]> => {
-    const groups: { name: string }[] = (await get('/apis')).groups ?? []
+    const groups: ApiGroupList['groups'] = (await get('/apis')).groups ?? []
     const servedPaths = pluginPolicyPaths.filter((path) =>
       groups.some(({ name }) => path.startsWith(`${name}/`)),
     )

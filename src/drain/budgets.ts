@@ -1,26 +1,12 @@
-import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { isReady, type KubernetesObject, type LiveObject } from '../client/kubernetes-object.js'
 import { getControllerRef, type Pod, podName } from '../client/kubernetes-pod.js'
-import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
+import type { PodDisruptionBudget } from '../client/kubernetes-policy.js'
+import { matchesLabelSelector } from '../client/kubernetes-selector.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { NodeClient } from './access.js'
 import { canIgnoreBudget } from './pods.js'
 
-/** A PodDisruptionBudget. */
-export interface Budget extends KubernetesObject {
-  spec: {
-    selector?: LabelSelector | null
-    minAvailable?: number | string
-    maxUnavailable?: number | string
-    unhealthyPodEvictionPolicy?: string
-  }
-  status?: {
-    observedGeneration?: number
-    expectedPods?: number
-    desiredHealthy?: number
-    currentHealthy?: number
-    disruptionsAllowed?: number
-  }
-}
+export type Budget = LiveObject<PodDisruptionBudget>
 
 export const listDisruptionBudgets = async (client: NodeClient): Promise<Budget[]> =>
   (await client.list<Budget>('/apis/policy/v1/poddisruptionbudgets')).items
@@ -57,7 +43,7 @@ export const countNeededPods = (budget: Budget, pod: Pod): number => {
 }
 
 const hasOwner = ({ metadata }: KubernetesObject): boolean =>
-  ((metadata.ownerReferences ?? []) as unknown[]).length > 0
+  (metadata.ownerReferences ?? []).length > 0
 
 /**
  * Operators such as Longhorn and CloudNativePG protect a pod with a budget that allows nothing, and

@@ -1,6 +1,7 @@
-// The built-in controllers of pods, with the fields that decide how their pods may be stopped.
+// Reads the built-in controllers of pods, which decide how their pods may be stopped.
 
 import { groupBy } from '../base/group-by.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import {
   findKnownResource,
   getApiGroupPath,
@@ -15,45 +16,6 @@ import {
   type Pod,
 } from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
-
-export interface PodFailureRule {
-  action: string
-  onExitCodes?: { operator: 'In' | 'NotIn'; values: number[] }
-  onPodConditions?: { type: string; status?: string }[]
-}
-
-/** Each kind has only some of these fields. */
-export interface Controller extends KubernetesObject {
-  spec?: {
-    replicas?: number
-    template?: Pod
-    minReadySeconds?: number
-    progressDeadlineSeconds?: number
-    paused?: boolean
-    strategy?: { type?: string; rollingUpdate?: RollingUpdate }
-    updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } }
-    podManagementPolicy?: string
-    ordinals?: { start?: number }
-    volumeClaimTemplates?: KubernetesObject[]
-    backoffLimit?: number
-    backoffLimitPerIndex?: number
-    podFailurePolicy?: { rules: PodFailureRule[] }
-  }
-  status?: {
-    observedGeneration?: number
-    replicas?: number
-    updatedReplicas?: number
-    updatedNumberScheduled?: number
-    desiredNumberScheduled?: number
-    currentReplicas?: number
-    currentRevision?: string
-    updateRevision?: string
-    failed?: number
-    conditions?: { type: string; reason?: string; message?: string }[]
-  }
-}
-
-type RollingUpdate = Partial<Record<'maxSurge' | 'maxUnavailable', number | string>>
 
 /** An application with its unfinished pods on all nodes. */
 export interface Replicas {

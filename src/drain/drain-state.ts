@@ -1,32 +1,17 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import type { Lease } from '../client/kubernetes-lease.js'
+import type { NetworkPolicy, Service } from '../client/kubernetes-network.js'
 import { getApplicationName, type Pod } from '../client/kubernetes-pod.js'
-import type { LabelSelector } from '../client/kubernetes-selector.js'
+import type { ResourceQuota } from '../client/kubernetes-policy.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { groupReplicas, listControllers, type Replicas } from './controllers.js'
 import { readWorkloads, shareReads, type Workloads } from './workloads.js'
-
-interface Service extends KubernetesObject {
-  spec?: { selector?: Record<string, string> }
-}
-
-interface NetworkPolicy extends KubernetesObject {
-  spec?: { podSelector?: LabelSelector }
-}
-
-interface Lease extends KubernetesObject {
-  spec?: { holderIdentity?: string }
-}
-
-interface Quota extends KubernetesObject {
-  status?: Partial<Record<'hard' | 'used', Record<string, string>>>
-}
 
 /** The objects that decide whether a second copy of a pod is useful, and safe. */
 interface Surroundings {
   services: readonly Service[]
   networkPolicies: readonly NetworkPolicy[]
   leases: readonly Lease[]
-  quotas: readonly Quota[]
+  quotas: readonly ResourceQuota[]
 }
 
 /** Everything from which a drain is assessed. */
@@ -44,7 +29,7 @@ const readSurroundings = async (client: NodeClient): Promise<Surroundings> => {
     list<Service>('/api/v1/services'),
     list<NetworkPolicy>('/apis/networking.k8s.io/v1/networkpolicies'),
     list<Lease>('/apis/coordination.k8s.io/v1/leases'),
-    list<Quota>('/api/v1/resourcequotas'),
+    list<ResourceQuota>('/api/v1/resourcequotas'),
   ])
 
   return { services, networkPolicies, leases, quotas }

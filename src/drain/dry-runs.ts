@@ -13,7 +13,7 @@ import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { isDeletedBeforeReboot } from './daemon-pods.js'
 import { type DrainState, getReplicas, isSingleReplica } from './drain-state.js'
 import type { DrainKind } from './intent.js'
-import { findMissingReference, type PodTemplate } from './pod-references.js'
+import { findMissingReference } from './pod-references.js'
 import { getNodeName, isApplicationDaemonPod, isMovable } from './pods.js'
 import { type Refusal, testRecreation } from './recreation.js'
 import { requestRestart } from './rolling-restart.js'
@@ -52,7 +52,7 @@ const testDaemonSet = async (client: NodeClient, pod: Pod): Promise<Evidence> =>
   return {
     blocker: recreation.blocker,
     isWebhookDown: recreation.isWebhookDown,
-    missingReference: await findMissingReference(client, namespace, pod as object as PodTemplate),
+    missingReference: await findMissingReference(client, namespace, pod),
   }
 }
 

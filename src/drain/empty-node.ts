@@ -52,7 +52,7 @@ const isReplacedAtOnce = (pod: Pod): boolean =>
   listVolumeClaims(pod).length === 0
 
 const describeTermination = (pod: Pod): string => {
-  const finalizers = (pod.metadata.finalizers ?? []) as string[]
+  const finalizers = pod.metadata.finalizers ?? []
   const details = [
     `grace period ${getGracePeriodMs(pod) / 1000} s`,
     ...finalizers.map((name) => `finalizer ${name}`),

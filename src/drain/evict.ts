@@ -1,5 +1,6 @@
 import { discardError } from '../base/trace.js'
 import { parseApiError } from '../client/kubernetes-error.js'
+import type { Status } from '../client/kubernetes-object.js'
 import { type Pod, podName } from '../client/kubernetes-pod.js'
 import type { NodeClient } from './access.js'
 
@@ -17,7 +18,7 @@ const transientRefusals: readonly [status: number, text: string][] = [
  */
 const parseCause = (body: string): string | undefined => {
   try {
-    const { details } = JSON.parse(body) as { details?: { causes?: { message?: string }[] } }
+    const { details } = JSON.parse(body) as Status
     return details?.causes?.[0]?.message
   } catch (error) {
     discardError(error)

@@ -1,8 +1,9 @@
 // A Job counts an evicted pod as a failure. Without a retry left, it then fails for good.
 
+import type { PodFailurePolicyRule } from '../client/kubernetes-controller.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { isPodTerminating, type Pod } from '../client/kubernetes-pod.js'
-import type { PodFailureRule, Replicas } from './controllers.js'
+import type { Replicas } from './controllers.js'
 import { diagnosePod } from './stuck-pods.js'
 
 /** The exit codes of a container after SIGKILL and SIGTERM. */
@@ -10,7 +11,7 @@ const evictionExitCodes = [137, 143]
 
 const defaultBackoffLimit = 6
 
-const matchesEviction = ({ onPodConditions = [], onExitCodes }: PodFailureRule): boolean => {
+const matchesEviction = ({ onPodConditions = [], onExitCodes }: PodFailurePolicyRule): boolean => {
   const matchesCode = (code: number): boolean =>
     onExitCodes?.values.includes(code) === (onExitCodes?.operator === 'In')
 

@@ -1,34 +1,13 @@
 import { getOrCreate } from '../base/get-or-create.js'
+import type { ConfigMap } from '../client/kubernetes-config.js'
+import type { ConfigReference } from '../client/kubernetes-container.js'
+import type { PodTemplateSpec } from '../client/kubernetes-pod-spec.js'
 import { admissionTimeoutMs, type NodeClient } from './access.js'
-
-interface Reference {
-  name?: string
-  optional?: boolean
-  key?: string
-  items?: { key: string }[]
-}
-
-interface Container {
-  env?: { valueFrom?: { configMapKeyRef?: Reference; secretKeyRef?: Reference } }[]
-  envFrom?: { configMapRef?: Reference; secretRef?: Reference }[]
-}
-
-interface Volume {
-  name: string
-  configMap?: Reference
-  secret?: Reference & { secretName?: string }
-  projected?: { sources?: { configMap?: Reference; secret?: Reference }[] }
-}
-
-export interface PodTemplate {
-  metadata?: { labels?: Record<string, string>; annotations?: Record<string, string> }
-  spec: { containers?: Container[]; initContainers?: Container[]; volumes?: Volume[] }
-}
 
 /** The required keys of each object, by its name. */
 type RequiredKeys = Map<string, Set<string>>
 
-const listRequiredKeys = (references: readonly (Reference | undefined)[]): RequiredKeys => {
+const listRequiredKeys = (references: readonly (ConfigReference | undefined)[]): RequiredKeys => {
   const keysByName: RequiredKeys = new Map()
   for (const reference of references) {
     if (!reference?.name || reference.optional) continue
@@ -43,11 +22,13 @@ const listRequiredKeys = (references: readonly (Reference | undefined)[]): Requi
 }
 
 /** The objects without which the kubelet does not start a pod. */
-const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', RequiredKeys> => {
-  const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])]
+const listReferences = ({
+  spec,
+}: PodTemplateSpec): Record<'ConfigMap' | 'Secret', RequiredKeys> => {
+  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
   const envValues = containers.flatMap(({ env = [] }) => env.map(({ valueFrom }) => valueFrom))
   const envSources = containers.flatMap(({ envFrom = [] }) => envFrom)
-  const volumes = spec.volumes ?? []
+  const volumes = spec?.volumes ?? []
   const projectedSources = volumes.flatMap((volume) => volume.projected?.sources ?? [])
 
   return {
@@ -104,7 +85,7 @@ const findMissingConfigMapKey = async (
   path: string,
   keys: string[],
 ): Promise<string | undefined> => {
-  const configMap = await client.find<{ data?: object; binaryData?: object }>(path)
+  const configMap = await client.find<ConfigMap>(path)
   const presentKeys = Object.keys({ ...configMap?.data, ...configMap?.binaryData })
 
   return keys.find((key) => !presentKeys.includes(key))
@@ -117,7 +98,7 @@ const findMissingConfigMapKey = async (
 export const findMissingReference = async (
   client: NodeClient,
   namespace: string,
-  template: PodTemplate,
+  template: PodTemplateSpec,
 ): Promise<string | undefined> => {
   for (const [kind, keysByName] of Object.entries(listReferences(template))) {
     const findMissingKey = kind === 'Secret' ? findMissingSecretKey : findMissingConfigMapKey

@@ -2,11 +2,12 @@
 // replacement in a server-side dry run, as the controller's service account.
 
 import { parseMilliValue } from '../base/quantity.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import { isWebhookFailure, parseApiError } from '../client/kubernetes-error.js'
 import { getControllerRef, type Pod } from '../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../client/kubernetes-pod-spec.js'
 import { admissionTimeoutMs, type NodeClient } from './access.js'
-import type { Controller } from './controllers.js'
-import { findMissingReference, type PodTemplate } from './pod-references.js'
+import { findMissingReference } from './pod-references.js'
 import { isBelowPartition } from './revisions.js'
 
 /**
@@ -40,13 +41,13 @@ const isQuotaOnlyFull = (refusal: string): boolean => {
 /** The pod that a controller would create next. */
 const buildNextPod = (
   { apiVersion, kind, metadata, spec }: Controller,
-  template: PodTemplate,
+  template: PodTemplateSpec,
 ): object => {
   const claims = (spec?.volumeClaimTemplates ?? []).map(({ metadata: { name } }) => ({
     name,
     persistentVolumeClaim: { claimName: `${name}-${metadata.name}-0` },
   }))
-  const otherVolumes = (template.spec.volumes ?? []).filter(
+  const otherVolumes = (template.spec?.volumes ?? []).filter(
     ({ name }) => !claims.some((claim) => claim.name === name),
   )
   const ownerReferences = [
@@ -133,8 +134,7 @@ export const testRecreation = async (client: NodeClient, pod: Pod): Promise<Recr
   const controller = await client.find<Controller>(path)
   if (!controller?.spec?.template) return {}
 
-  const source = isBelowPartition(controller, pod) ? pod : controller.spec.template
-  const template = source as object as PodTemplate
+  const template = isBelowPartition(controller, pod) ? pod : controller.spec.template
   const replacement = buildNextPod(controller, template)
   const refusal = await findAdmissionRefusal(client, namespace, serviceAccount, replacement)
   const isQuotaFull = refusal !== undefined && isQuotaOnlyFull(refusal.reason)

@@ -2,10 +2,11 @@
 // It shows which evictions would wait, and which would wait for ever.
 
 import { getOrCreate } from '../base/get-or-create.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import { getApplicationName, isServing, type Pod, podName } from '../client/kubernetes-pod.js'
 import { type BlockedEviction, findBlockedEviction } from './blocked-evictions.js'
 import { type Budget, isOperatorManaged, selectBudgetPods } from './budgets.js'
-import type { Controller, Replicas } from './controllers.js'
+import type { Replicas } from './controllers.js'
 import { type DrainState, getReplicas } from './drain-state.js'
 import type { Unreplaced } from './eviction-rules.js'
 import { asTerminating } from './ledger.js'

@@ -1,8 +1,9 @@
 // Finds the pods that their controller would replace with one of another template.
 
+import type { Controller } from '../client/kubernetes-controller.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { isServing, listContainers, type Pod } from '../client/kubernetes-pod.js'
-import type { Controller, Replicas } from './controllers.js'
+import type { Replicas } from './controllers.js'
 
 const revisionLabel = 'controller-revision-hash'
 
@@ -16,7 +17,7 @@ export const getOrdinal = ({ metadata }: Pod): number => Number(/\d+$/.exec(meta
 
 /** Whether a pod of a DaemonSet or StatefulSet is of its current template. True for other kinds. */
 export const hasCurrentTemplate = (workload: KubernetesObject, pod: Pod): boolean => {
-  const { kind, metadata, status } = workload as Controller
+  const { kind, metadata, status }: Controller = workload
   if (kind === 'StatefulSet') return getRevision(pod) === status?.updateRevision
   if (kind !== 'DaemonSet') return true
 

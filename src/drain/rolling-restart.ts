@@ -3,11 +3,14 @@
 // application keeps serving even if quorate is killed.
 
 import { sha256 } from '../base/sha256.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import { ApiError, isWebhookFailure } from '../client/kubernetes-error.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getControllerRef, isServing, type Pod } from '../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../client/kubernetes-pod-spec.js'
+import type { ObjectMeta } from '../model/kubernetes-object.js'
 import { admissionTimeoutMs, type NodeClient } from './access.js'
-import { type Controller, getControllerPath, type Replicas } from './controllers.js'
+import { getControllerPath, type Replicas } from './controllers.js'
 import type { Refusal } from './recreation.js'
 
 /** In the pod template: the time of the restart, and the digest of the rest of the template. */
@@ -16,20 +19,20 @@ const restartAnnotation = 'quorate.dev/restarted-at'
 /** Not `quorate`, whose fields the next `apply` of an add-on would remove, nor one of kubectl. */
 const manager = 'quorate-drain'
 
-export const getRestartMark = (pod: Pod | undefined): string | undefined =>
+export const getRestartMark = (pod: PodTemplateSpec | undefined): string | undefined =>
   pod?.metadata?.annotations?.[restartAnnotation]
 
 /** The pod template as its owner wrote it. */
-export const withoutRestartMark = (template: Pod): Pod => {
+export const withoutRestartMark = (template: PodTemplateSpec): PodTemplateSpec => {
   if (getRestartMark(template) === undefined) return template
 
-  const { [restartAnnotation]: _, ...others } = template.metadata.annotations ?? {}
+  const { [restartAnnotation]: _, ...others } = template.metadata?.annotations ?? {}
   const annotations = Object.keys(others).length > 0 ? others : undefined
 
-  return { ...template, metadata: { ...template.metadata, annotations } as Pod['metadata'] }
+  return { ...template, metadata: { ...template.metadata, annotations } as Partial<ObjectMeta> }
 }
 
-const hashTemplate = (template: Pod | undefined): string =>
+const hashTemplate = (template: PodTemplateSpec | undefined): string =>
   sha256(JSON.stringify(template && withoutRestartMark(template)) ?? '').slice(0, 10)
 
 /** Whether the template differs from that of the pod by a restart of quorate, and by nothing else. */
@@ -110,7 +113,7 @@ export const deleteRestartRevisions = async (
   const { items } = await client.list<Controller>(path)
 
   const hashWithoutRevision = ({ spec: { template } = {} }: Controller): string => {
-    const { 'pod-template-hash': _, ...labels } = template?.metadata.labels ?? {}
+    const { 'pod-template-hash': _, ...labels } = template?.metadata?.labels ?? {}
     return hashTemplate(template && { ...template, metadata: { ...template.metadata, labels } })
   }
   const isOwn = (object: KubernetesObject): boolean =>

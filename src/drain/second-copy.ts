@@ -1,6 +1,7 @@
 // Decides from the objects of the cluster whether a single replica may run twice for a moment.
 
 import { parseMilliValue } from '../base/quantity.js'
+import type { Controller } from '../client/kubernetes-controller.js'
 import { cordonTaint } from '../client/kubernetes-node.js'
 import {
   getControllerRef,
@@ -9,14 +10,10 @@ import {
   type Pod,
   tolerates,
 } from '../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../client/kubernetes-pod-spec.js'
 import { type LabelSelector, matchesLabelSelector } from '../client/kubernetes-selector.js'
 import { findPodBudgets } from './budgets.js'
-import {
-  type Controller,
-  isRollingOut,
-  type Replicas,
-  resolveMaxUnavailable,
-} from './controllers.js'
+import { isRollingOut, type Replicas, resolveMaxUnavailable } from './controllers.js'
 import { type DrainState, getReplicas } from './drain-state.js'
 import { listWritableVolumes } from './volumes.js'
 
@@ -48,7 +45,11 @@ const findStrategyObstacle = (deployment: Controller, { pods }: Replicas): strin
   return isRollingOut(deployment) || hasSecondPod ? 'its rollout is unfinished' : undefined
 }
 
-const findPodObstacle = (pod: Pod, template: Pod, { claims }: DrainState): string | undefined => {
+const findPodObstacle = (
+  pod: Pod,
+  template: PodTemplateSpec,
+  { claims }: DrainState,
+): string | undefined => {
   if (tolerates(pod, cordonTaint) || template.spec?.nodeName) return 'it ignores a cordon'
 
   const sharedVolume = listWritableVolumes(pod).find(

@@ -1,6 +1,7 @@
 // Explains why a pod is not ready, and decides whether waiting for it can still help.
 
 import { type Clock, realClock } from '../base/clock.js'
+import type { ContainerStatus } from '../client/kubernetes-container.js'
 import { hasRegistered, type Node } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import {
@@ -8,6 +9,7 @@ import {
   getControllerRef,
   isPodTerminating,
   type Pod,
+  type PodStatus,
   podName,
 } from '../client/kubernetes-pod.js'
 
@@ -53,31 +55,6 @@ export interface PodSurroundings {
   sandboxError?: string | undefined
 }
 
-interface ContainerState {
-  running?: { startedAt?: string }
-  waiting?: { reason?: string; message?: string }
-  terminated?: { reason?: string; exitCode?: number; finishedAt?: string }
-}
-
-interface ContainerStatus {
-  name: string
-  image?: string
-  ready?: boolean
-  restartCount?: number
-  state?: ContainerState
-  lastState?: ContainerState
-}
-
-interface PodStatus {
-  phase?: string
-  reason?: string
-  message?: string
-  nominatedNodeName?: string
-  conditions?: { type: string; status: string; reason?: string; message?: string }[]
-  initContainerStatuses?: ContainerStatus[]
-  containerStatuses?: ContainerStatus[]
-}
-
 /** The kubelet and the scheduler both try again within this time. */
 const confirmationMs = 15_000
 
@@ -121,7 +98,7 @@ const isAboutToGo = (pod: Pod): boolean =>
 
 /** Whether a node has a taint that goes away when it has started. */
 const hasStartupTaint = ({ spec }: Node): boolean => {
-  const taints: { key: string; timeAdded?: string }[] = spec?.taints ?? []
+  const taints = spec?.taints ?? []
   const startupTaints = taints.filter(({ key }) =>
     /(not-ready|unreachable|uninitialized)$/.test(key),
   )

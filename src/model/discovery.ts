@@ -6,6 +6,7 @@
  */
 
 import type { MachineSpec, Role, SshAccess } from './cluster.js'
+import type { ObjectMeta } from './kubernetes-object.js'
 import type { EtcdFacts } from './observed.js'
 
 /** Valid base64, so that a kubeconfig with it still loads. */
@@ -155,12 +156,7 @@ export interface DiscoveredHost {
 
 /** A Kubernetes object as the API returns it, without managedFields. */
 export interface DiscoveredObject {
-  metadata: {
-    name: string
-    namespace?: string
-    labels?: Record<string, string>
-    annotations?: Record<string, string>
-  }
+  metadata: ObjectMeta
   // biome-ignore lint/suspicious/noExplicitAny: the fields differ by kind and version
   [field: string]: any
 }

@@ -1,11 +1,12 @@
 // Reads the evidence that drain/stuck-pods.ts needs about the pods of a workload. Changes nothing.
 
+import type { Controller } from '../client/kubernetes-controller.js'
+import type { KubernetesEvent } from '../client/kubernetes-event.js'
 import type { Node } from '../client/kubernetes-node.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getControllerRef, isFinished, type Pod } from '../client/kubernetes-pod.js'
-import type { LabelSelector } from '../client/kubernetes-selector.js'
 import type { NodeClient } from '../drain/access.js'
-import { findMissingReference, type PodTemplate } from '../drain/pod-references.js'
+import { findMissingReference } from '../drain/pod-references.js'
 import { hasCurrentTemplate } from '../drain/revisions.js'
 import {
   diagnoseFailedCreate,
@@ -16,25 +17,6 @@ import {
 } from '../drain/stuck-pods.js'
 import { dryRunCreate, isPolicyRejection } from './restrictions.js'
 
-/** A Deployment, StatefulSet, DaemonSet or Job. */
-interface Workload extends KubernetesObject {
-  spec?: {
-    selector?: LabelSelector
-    template?: PodTemplate
-    volumeClaimTemplates?: KubernetesObject[]
-  }
-  status?: {
-    observedGeneration?: number
-    conditions?: { type: string }[]
-  }
-}
-
-interface ObjectEvent {
-  reason?: string
-  message?: string
-  lastTimestamp?: string | null
-}
-
 /** Limits the requests for a workload with many pending pods. */
 const maxEventQueries = 5
 
@@ -42,10 +24,10 @@ const maxEventQueries = 5
 const listEvents = async (
   client: NodeClient,
   { metadata }: KubernetesObject,
-): Promise<ObjectEvent[]> => {
+): Promise<KubernetesEvent[]> => {
   const path = `/api/v1/namespaces/${metadata.namespace}/events`
   const fieldSelector = `involvedObject.uid=${metadata.uid}`
-  const { items } = await client.list<ObjectEvent>(path, { fieldSelector })
+  const { items } = await client.list<KubernetesEvent>(path, { fieldSelector })
 
   return items.toSorted((a, b) => (a.lastTimestamp ?? '').localeCompare(b.lastTimestamp ?? ''))
 }
@@ -57,7 +39,7 @@ const readSetupErrors = async (client: NodeClient, pod: Pod): Promise<PodSurroun
   if (reason !== 'FailedMount') return {}
 
   const { namespace = 'default' } = pod.metadata
-  return { mountError: await findMissingReference(client, namespace, pod as object as PodTemplate) }
+  return { mountError: await findMissingReference(client, namespace, pod) }
 }
 
 const readSetupErrorsOfPending = async (
@@ -102,7 +84,7 @@ export const readPodFailures = async (
   return mayBeFinal ? diagnoseAll(await readSurroundings(client)) : failures
 }
 
-const selectByLabels = ({ spec }: Workload): { labelSelector: string } => {
+const selectByLabels = ({ spec }: Controller): { labelSelector: string } => {
   const labels = Object.entries(spec?.selector?.matchLabels ?? {})
   return { labelSelector: labels.map((pair) => pair.join('=')).join() }
 }
@@ -114,7 +96,7 @@ const isControlledBy = (object: KubernetesObject, owner: KubernetesObject): bool
 
 const findCurrentReplicaSet = async (
   client: NodeClient,
-  deployment: Workload,
+  deployment: Controller,
 ): Promise<KubernetesObject | undefined> => {
   const getRevision = ({ metadata }: KubernetesObject): string | undefined =>
     metadata.annotations?.['deployment.kubernetes.io/revision']
@@ -127,7 +109,7 @@ const findCurrentReplicaSet = async (
 }
 
 /** Leaves out the pods of previous templates, because the rollout may be what repairs them. */
-const listCurrentPods = async (client: NodeClient, workload: Workload): Promise<Pod[]> => {
+const listCurrentPods = async (client: NodeClient, workload: Controller): Promise<Pod[]> => {
   const { kind, metadata, status } = workload
   if (kind !== 'Job' && status?.observedGeneration !== metadata.generation) return []
 
@@ -140,7 +122,7 @@ const listCurrentPods = async (client: NodeClient, workload: Workload): Promise<
 }
 
 /** Only a Deployment reports it in a condition. */
-const hasFailedToCreate = async (client: NodeClient, workload: Workload): Promise<boolean> => {
+const hasFailedToCreate = async (client: NodeClient, workload: Controller): Promise<boolean> => {
   if (workload.kind === 'Deployment') {
     return workload.status?.conditions?.some(({ type }) => type === 'ReplicaFailure') === true
   }
@@ -151,7 +133,7 @@ const hasFailedToCreate = async (client: NodeClient, workload: Workload): Promis
 /** The controller's report may predate a fix, so a dry run confirms it. */
 const findCreationFailure = async (
   client: NodeClient,
-  workload: Workload,
+  workload: Controller,
 ): Promise<PodFailure | undefined> => {
   const { template, volumeClaimTemplates = [] } = workload.spec ?? {}
   if (!template || !(await hasFailedToCreate(client, workload))) return undefined
@@ -162,7 +144,7 @@ const findCreationFailure = async (
   }))
   const pod = {
     metadata: { ...template.metadata, generateName: `${workload.metadata.name}-` },
-    spec: { ...template.spec, volumes: [...(template.spec.volumes ?? []), ...claims] },
+    spec: { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...claims] },
   }
 
   const path = `/api/v1/namespaces/${workload.metadata.namespace}/pods`
@@ -181,7 +163,7 @@ export const readWorkloadFailures = async (
   client: NodeClient,
   object: KubernetesObject,
 ): Promise<PodFailure[]> => {
-  const workload = object as Workload
+  const workload: Controller = object
   if (!/^(apps|batch)\//.test(workload.apiVersion) || !workload.spec?.template) return []
 
   const pods = await listCurrentPods(client, workload)

@@ -4,6 +4,7 @@
 import { parse } from 'yaml'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
+import type { Pod } from '../client/kubernetes-pod.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { type Cluster, hasEtcdPod, isNode, type MachineSpec } from '../model/cluster.js'
@@ -111,10 +112,6 @@ const buildScript = (cluster: Cluster, machine: MachineSpec): string => {
   ].join('')
 }
 
-interface Manifest {
-  spec?: { containers?: { image?: string; command?: unknown[]; args?: unknown[] }[] }
-}
-
 const decodeBase64 = (base64: string): string => Buffer.from(base64, 'base64').toString('utf8')
 
 /** Undefined if the text is not YAML. */
@@ -191,7 +188,7 @@ const inspectStaticPods = (machine: MachineSpec, lines: readonly string[]): Stat
   )
   const manifests = getValues(lines, 'manifest').map((line) => {
     const [content = '', ...path] = line.split(' ')
-    return { path: path.join(' '), pod: parseEncodedYaml<Manifest>(content) }
+    return { path: path.join(' '), pod: parseEncodedYaml<Partial<Pod>>(content) }
   })
 
   const boot: string[] = []

@@ -4,6 +4,7 @@
 import { groupBy } from '../../base/group-by.js'
 import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
 import { isTransient } from '../../client/kubernetes-error.js'
 import {
   getApplicationName,
@@ -17,12 +18,7 @@ import {
   type Pod,
 } from '../../client/kubernetes-pod.js'
 import type { NodeClient } from '../../drain/access.js'
-import {
-  type Controller,
-  isRollingOut,
-  listNeighbours,
-  resolveMaxUnavailable,
-} from '../../drain/controllers.js'
+import { isRollingOut, listNeighbours, resolveMaxUnavailable } from '../../drain/controllers.js'
 import { isMovable, listPodsOnNode } from '../../drain/pods.js'
 import { withoutRestartMark } from '../../drain/rolling-restart.js'
 import { probeNamespace } from '../../render/probe.js'

@@ -1,6 +1,8 @@
 // Compares applications with their baseline, at one moment.
 
 import { memo } from '../../base/memo.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
+import type { KubernetesEvent } from '../../client/kubernetes-event.js'
 import type { Node } from '../../client/kubernetes-node.js'
 import {
   getApplicationName,
@@ -11,9 +13,10 @@ import {
   type Pod,
   tolerates,
 } from '../../client/kubernetes-pod.js'
+import type { PodTemplateSpec } from '../../client/kubernetes-pod-spec.js'
 import type { NodeClient } from '../../drain/access.js'
 import { describePodFailures } from '../../drain/blocked-evictions.js'
-import { type Controller, listNamespacePods } from '../../drain/controllers.js'
+import { listNamespacePods } from '../../drain/controllers.js'
 import { nodePath } from '../../drain/cordon.js'
 import { awayTaintKey } from '../../drain/daemon-pods.js'
 import { listPodsOnNode } from '../../drain/pods.js'
@@ -37,8 +40,8 @@ export const isDaemonSet = ({ name }: Application): boolean => name.startsWith('
 
 const getNamespace = ({ name }: Application): string => name.split(/[ /]/)[1] ?? ''
 
-export const listPreemptedUids = async (client: NodeClient): Promise<Set<string>> => {
-  const { items } = await client.list<{ involvedObject: { uid: string } }>('/api/v1/events', {
+export const listPreemptedUids = async (client: NodeClient): Promise<Set<string | undefined>> => {
+  const { items } = await client.list<KubernetesEvent>('/api/v1/events', {
     fieldSelector: 'reason=Preempted',
   })
 
@@ -46,7 +49,11 @@ export const listPreemptedUids = async (client: NodeClient): Promise<Set<string>
 }
 
 /** Whether a DaemonSet wants a pod on the node. Its status lags behind the removal of a taint. */
-const belongsOnNode = async (client: NodeClient, template: Pod, name: string): Promise<boolean> => {
+const belongsOnNode = async (
+  client: NodeClient,
+  template: PodTemplateSpec,
+  name: string,
+): Promise<boolean> => {
   const node = await client.find<Node>(nodePath(name))
   if (!node) return false
 
@@ -103,7 +110,7 @@ export const findDegradedApplications = async (
 ): Promise<Degradation[]> => {
   const nodePods = await listPodsOnNode(client, node)
   const listPods = memo((namespace) => listNamespacePods(client, namespace))
-  let preemptedUids: Set<string> | undefined
+  let preemptedUids: Set<string | undefined> | undefined
 
   const hasLostPodElsewhere = async ({ preemptible, readyHere }: Application): Promise<boolean> => {
     // An application without pods on the node is in the baseline only as a victim.

@@ -6,6 +6,7 @@ import { describeError } from '../../base/describe-error.js'
 import { groupBy } from '../../base/group-by.js'
 import { until } from '../../base/until.js'
 import { whileWaiting } from '../../base/waiting.js'
+import type { Controller } from '../../client/kubernetes-controller.js'
 import {
   getApplicationName,
   getGracePeriodMs,
@@ -16,7 +17,7 @@ import {
 } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
 import { describePodFailures } from '../../drain/blocked-evictions.js'
-import { type Controller, getControllerPath } from '../../drain/controllers.js'
+import { getControllerPath } from '../../drain/controllers.js'
 import { type DrainState, getReplicas } from '../../drain/drain-state.js'
 import {
   deleteRestartRevisions,

@@ -3,27 +3,20 @@
 import { parseMilliValue } from '../../base/quantity.js'
 import { discardError } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
+import type { Quantities, ResourceRequirements } from '../../client/kubernetes-container.js'
 import { ApiError, isWebhookFailure } from '../../client/kubernetes-error.js'
+import type { LiveObject } from '../../client/kubernetes-object.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
+import type { PodSpec } from '../../client/kubernetes-pod-spec.js'
+import type { LimitRange } from '../../client/kubernetes-policy.js'
 import type { Cluster } from '../../model/cluster.js'
 import { isPolicyRejection } from '../../observe/restrictions.js'
 import { probeNamespace, probePodSpec } from '../../render/probe.js'
 
 export const testPodsPath = `/api/v1/namespaces/${probeNamespace}/pods`
 
-type Quantities = Record<string, string>
-
-interface Resources {
-  requests?: Quantities
-  limits?: Quantities
-}
-
-interface LimitRange {
-  spec: { limits?: { min?: Quantities; max?: Quantities }[] }
-}
-
 /** Explicit requests of zero fit on a full node, and no LimitRange replaces them. */
-const preferredResources: Resources = {
+const preferredResources: ResourceRequirements = {
   requests: { cpu: '0', memory: '0' },
   limits: { memory: '64Mi' },
 }
@@ -33,7 +26,7 @@ const guaranteed = { cpu: '100m', memory: '64Mi' }
 const withStorage = { ...guaranteed, 'ephemeral-storage': '16Mi' }
 
 /** For stricter policies, from the least to the most room that the pod needs on its node. */
-const fallbackResources: readonly Resources[] = [
+const fallbackResources: readonly ResourceRequirements[] = [
   { ...preferredResources, limits },
   { requests: { cpu: '1m', memory: '16Mi' }, limits },
   { requests: { cpu: '10m', memory: '16Mi' }, limits: { memory: '64Mi' } },
@@ -52,11 +45,7 @@ export const buildTestPod = (
   name = `trial-${machine}`,
   containerOverrides: object = {},
 ): Pod => {
-  const {
-    containers,
-    affinity: _,
-    ...probeSpec
-  } = probePodSpec(cluster) as NonNullable<Pod['spec']>
+  const { containers, affinity: _, ...probeSpec } = probePodSpec(cluster) as PodSpec
   const labels = {
     app: 'smoke-test',
     'app.kubernetes.io/name': 'smoke-test',
@@ -91,7 +80,10 @@ export const buildTestPod = (
   }
 }
 
-const clamp = (quantities: Quantities = {}, ranges: readonly LimitRange[] = []): Quantities => {
+const clamp = (
+  quantities: Quantities = {},
+  ranges: readonly LiveObject<LimitRange>[] = [],
+): Quantities => {
   const result = { ...quantities }
 
   for (const { min = {}, max = {} } of ranges.flatMap(({ spec }) => spec.limits ?? [])) {
@@ -105,7 +97,7 @@ const clamp = (quantities: Quantities = {}, ranges: readonly LimitRange[] = []):
   return result
 }
 
-const withResources = (pod: Pod, resources: Resources): Pod => ({
+const withResources = (pod: Pod, resources: ResourceRequirements): Pod => ({
   ...pod,
   spec: { ...pod.spec, containers: [{ ...pod.spec?.containers?.[0], resources }] },
 })
@@ -141,7 +133,7 @@ export const submitTestPod = async (
     discardError(error)
   }
 
-  const { items } = await client.list<LimitRange>(
+  const { items } = await client.list<LiveObject<LimitRange>>(
     `/api/v1/namespaces/${probeNamespace}/limitranges`,
   )
   let rejection: ApiError | undefined

@@ -2,6 +2,7 @@
 // to pull the images that it runs.
 
 import { sha256 } from '../../base/sha256.js'
+import type { ContainerStatus } from '../../client/kubernetes-container.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../drain/access.js'
 import { listPodsOnNode } from '../../drain/pods.js'
@@ -12,19 +13,8 @@ import { buildTestPod } from './manifest.js'
 import { diagnoseTestPod, type PodTest, podFailureKeys, runTestPod } from './test-pod.js'
 import { warnUntested } from './testability.js'
 
-interface ContainerStatus {
-  name: string
-  imageID?: string
-  state?: { waiting?: { reason?: string } }
-}
-
-interface PullSpec {
-  containers: { name: string; image: string; imagePullPolicy?: string }[]
-  imagePullSecrets?: object[]
-}
-
 const listContainerStatuses = ({ status = {} }: Pod): ContainerStatus[] =>
-  (status as { containerStatuses?: ContainerStatus[] }).containerStatuses ?? []
+  status.containerStatuses ?? []
 
 /**
  * One image of each registry. It is named by its digest, so that a pull downloads no layer, and
@@ -34,10 +24,10 @@ export const selectTestImages = (pods: readonly Pod[]): string[] => {
   const imageByRegistry = new Map<string, string>()
 
   for (const pod of pods) {
-    const { containers, imagePullSecrets } = pod.spec as PullSpec
+    const { containers = [], imagePullSecrets } = pod.spec ?? {}
     const isSystemPod = ['kube-system', probeNamespace].includes(pod.metadata.namespace ?? '')
 
-    for (const { name, image, imagePullPolicy } of containers) {
+    for (const { name, image = '', imagePullPolicy } of containers) {
       const registry = parseImageName(image)?.registry
       const status = listContainerStatuses(pod).find((candidate) => candidate.name === name)
       const digest = status?.imageID?.split('@')[1]

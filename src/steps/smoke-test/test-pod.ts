@@ -53,7 +53,7 @@ export const diagnoseTestPod = async (client: KubernetesClient, pod: Pod): Promi
   const failure = diagnosePod(pod, { sandboxError, pods })
   const details = { ...failure, message: `a new pod ${failure?.reason ?? 'is starting'}` }
 
-  const { reason = '' } = (pod.status ?? {}) as { reason?: string }
+  const { reason = '' } = pod.status ?? {}
   if (reason.startsWith('OutOf')) return { ...details, key: podFailureKeys.noRoom }
   if (failure?.kind === 'image') return { ...details, key: podFailureKeys.noImage }
 

@@ -11,19 +11,11 @@ import {
   type KubernetesObject,
 } from '../../../client/kubernetes.js'
 import { isWebhookFailure } from '../../../client/kubernetes-error.js'
+import type { Webhook } from '../../../client/kubernetes-extension.js'
+import type { EndpointSlice } from '../../../client/kubernetes-network.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { StepContext } from '../../../steps/context.js'
 import { type AddonOwner, getFieldManager } from './owners.js'
-
-interface Webhook {
-  name: string
-  failurePolicy?: string
-  clientConfig: { service?: { namespace: string; name: string } }
-}
-
-interface EndpointSlice extends KubernetesObject {
-  endpoints?: { conditions?: { ready?: boolean } }[] | null
-}
 
 /** An object that an add-on creates, updates or, without `desired`, deletes. */
 interface ObjectChange {
