@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { monotonicMs, pause } from '../src/base/clock.js'
 import { ensureBundle } from '../src/bundle/ensure.js'
 import { defaults } from '../src/config/defaults.js'
-import { startLocalService } from '../test/features/fast-failover/local-service.js'
+import { startLocalService } from '../test/features/fast-failover/support/local-service.js'
 import { report } from './support/figures.js'
 
 // What the fast failover service costs one control plane while 100 nodes respond, with the timing

@@ -11,7 +11,7 @@ import { knownVersions } from '../src/config/versions.js'
 import { codes, fillGenericCommands } from '../src/model/codes.js'
 import { ProblemError } from '../src/model/problem.js'
 import { machineFiles } from '../src/render/machine-files.js'
-import { externalEtcd, stacked } from './render/clusters.js'
+import { externalEtcd, stacked } from './render/support/clusters.js'
 
 const root = resolve(import.meta.dirname, '..')
 const isPage = (name: string): boolean => name.endsWith('.md')

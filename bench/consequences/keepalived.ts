@@ -5,7 +5,7 @@ import {
   correctPair,
   diagnosePair,
   type KeepalivedCase,
-} from '../../test/doctor/keepalived/configs.js'
+} from '../../test/doctor/keepalived/support/configs.js'
 import { findRealBinaries } from '../../test/support/real/binaries.js'
 import { runInSandbox } from '../../test/support/real/inside.js'
 import type { Comparison } from './comparison.js'

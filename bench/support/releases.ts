@@ -1,4 +1,4 @@
-import { compileRelease } from '../../test/releases/compile.js'
+import { compileRelease } from '../../test/releases/support/compile.js'
 import { main, measure } from './command.js'
 
 /** Runs one version of quorate, and throws if it fails. */

@@ -5,7 +5,7 @@ import {
   estimateDowntime,
   yearMs,
 } from '../../src/advise/availability.js'
-import { createMulberry32 } from '../drill/history/simulate.js'
+import { createMulberry32 } from '../drill/history/support/simulate.js'
 
 const [hour, day] = [3_600_000, 86_400_000]
 const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, rebootMs: 1 }

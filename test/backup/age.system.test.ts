@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
 import { createDecrypter, createEncrypter, ensureLocalBackupKey } from '../../src/backup/keys.js'
-import { ageChunkBytes, pipeThroughCommand, streamInPieces } from './age-streams.js'
+import { ageChunkBytes, pipeThroughCommand, streamInPieces } from './support/age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

@@ -9,7 +9,7 @@ import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
 import { compress } from '../../src/backup/compress.js'
 import { createDecrypter, createEncrypter } from '../../src/backup/keys.js'
-import { ageChunkBytes, pipeThroughCommand, streamInPieces } from './age-streams.js'
+import { ageChunkBytes, pipeThroughCommand, streamInPieces } from './support/age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

@@ -10,9 +10,9 @@ import { importBundle } from '../../src/bundle/import.js'
 import { readSelectedPins } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
-import { otherArch, useTempDirectories } from '../image/images.js'
-import { buildReleaseMirror } from './mirror.js'
-import { startReleaseServer } from './release-server.js'
+import { otherArch, useTempDirectories } from '../image/support/images.js'
+import { buildReleaseMirror } from './support/mirror.js'
+import { startReleaseServer } from './support/release-server.js'
 
 const newDirectory = useTempDirectories()
 const { kubernetesVersion } = defaults

@@ -26,7 +26,7 @@ import { listReadyBundles } from '../../src/bundle/ready.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
 import '../support/compile.js'
-import { tinyBundle, tinyPins } from './tiny.js'
+import { tinyBundle, tinyPins } from './support/tiny.js'
 
 let dir: string
 let pinsDir: string

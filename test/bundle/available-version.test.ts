@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { requireKubernetesAvailable } from '../../src/bundle/unpinned.js'
 import { defaults } from '../../src/config/defaults.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { newStateForEachTest, root } from '../operate/state-root.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
 
 newStateForEachTest()
 

@@ -5,7 +5,7 @@ import {
   newCacheForEachTest,
   resolveAddonWithoutRelease,
   resolveTinyBinaries,
-} from './binaries-fixture.js'
+} from './support/binaries-fixture.js'
 
 newCacheForEachTest()
 

@@ -4,7 +4,7 @@ import {
   newCacheForEachTest,
   resolveAddonWithoutRelease,
   resolveTinyBinaries,
-} from './binaries-fixture.js'
+} from './support/binaries-fixture.js'
 
 newCacheForEachTest()
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { getLocalArch } from '../../src/base/architecture.js'
 import { chooseSources } from '../../src/bundle/choose-source.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
-import { type RequestInterceptor, startReleaseServer } from './release-server.js'
+import { type RequestInterceptor, startReleaseServer } from './support/release-server.js'
 
 const pins: ReleasePin[] = [{ name: 'runc', url: 'https://dl.example/runc', programs: ['runc'] }]
 const { PATH } = process.env

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { download } from '../../src/bundle/download.js'
 import { neverMs } from '../support/never.js'
-import { hexDigest, type RequestInterceptor, startReleaseServer } from './release-server.js'
+import { hexDigest, type RequestInterceptor, startReleaseServer } from './support/release-server.js'
 
 const content = randomBytes(300_000)
 const fastRetry = { stallMs: neverMs, attempts: 3, pauseMs: 1 }

@@ -1,8 +1,8 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { dir, ensure, newPinsForEachTest, pinsDir } from './ensure-fixture.js'
-import { tinyBundle } from './tiny.js'
+import { dir, ensure, newPinsForEachTest, pinsDir } from './support/ensure-fixture.js'
+import { tinyBundle } from './support/tiny.js'
 
 newPinsForEachTest()
 

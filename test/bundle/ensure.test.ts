@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { installPackages, missingPackages } from '../../src/bundle/host-packages.js'
 import { asDiskFull, requireSpace } from '../../src/bundle/space.js'
 import { problemError } from '../../src/model/problem.js'
-import { dir, ensure, newPinsForEachTest, pinsDir } from './ensure-fixture.js'
-import { tinyBundle } from './tiny.js'
+import { dir, ensure, newPinsForEachTest, pinsDir } from './support/ensure-fixture.js'
+import { tinyBundle } from './support/tiny.js'
 
 newPinsForEachTest()
 

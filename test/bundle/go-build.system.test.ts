@@ -8,7 +8,7 @@ import { compileModules } from '../../src/bundle/from-modules.js'
 import { readGoVersion } from '../../src/bundle/go-build.js'
 import { type ModulePin, readPins } from '../../src/bundle/pins.js'
 import type { EventBody } from '../../src/model/event.js'
-import { tinyPins } from './tiny.js'
+import { tinyPins } from './support/tiny.js'
 
 const go = await readGoVersion().catch(() => undefined)
 if (!go) console.warn('SKIPPED: building from modules needs Go')

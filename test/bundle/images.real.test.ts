@@ -18,7 +18,7 @@ import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
 import { defaults } from '../../src/config/defaults.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
-import { fast, named, stacked } from '../render/clusters.js'
+import { fast, named, stacked } from '../render/support/clusters.js'
 import { findRealBinaries } from '../support/real/binaries.js'
 
 const { bin = '' } = await findRealBinaries()

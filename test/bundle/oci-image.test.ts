@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { writeImage } from '../../src/bundle/oci-image.js'
-import { hexDigest } from './release-server.js'
+import { hexDigest } from './support/release-server.js'
 
 let dir: string
 

@@ -16,7 +16,7 @@ import { builtInAddons } from '../../src/features/addons/render/built-in.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderEtcdPatch } from '../../src/render/kubeadm.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   const pins = selectPins(await readPins(version), {

@@ -7,7 +7,7 @@ import type { Cache } from '../../src/bundle/cache.js'
 import { pruneCache } from '../../src/bundle/prune.js'
 import { listReadyBundles } from '../../src/bundle/ready.js'
 import { listLabImagesInUse } from '../../src/lab/image.js'
-import { tinyBundle, tinyPins } from './tiny.js'
+import { tinyBundle, tinyPins } from './support/tiny.js'
 
 let dir: string
 let pinsDir: string

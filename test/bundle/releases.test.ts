@@ -11,7 +11,7 @@ import { downloadReleases } from '../../src/bundle/from-releases.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 import type { EventBody } from '../../src/model/event.js'
-import { hexDigest, type RequestInterceptor, startReleaseServer } from './release-server.js'
+import { hexDigest, type RequestInterceptor, startReleaseServer } from './support/release-server.js'
 
 const arch = getLocalArch()
 const fakeBinary = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat(200))

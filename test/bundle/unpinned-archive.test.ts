@@ -9,7 +9,7 @@ import { importBundle } from '../../src/bundle/import.js'
 import { pinsDir } from '../../src/bundle/pins.js'
 import { pruneCache } from '../../src/bundle/prune.js'
 import { listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
-import { tinyBundle } from './tiny.js'
+import { tinyBundle } from './support/tiny.js'
 
 it('an archive brings a version that is not pinned to another computer, with its digest', async ({
   onTestFinished,

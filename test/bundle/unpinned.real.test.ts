@@ -18,7 +18,7 @@ import { listBundle } from '../../src/bundle/list.js'
 import { readPins } from '../../src/bundle/pins.js'
 import { findBundle, listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 import { ensureUnpinned } from '../../src/bundle/unpinned.js'
-import { startReleaseServer } from './release-server.js'
+import { startReleaseServer } from './support/release-server.js'
 
 const version = 'v1.37.99'
 const { unpinned } = await readPins(version)

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createStuckCheckFinder } from '../../src/check/stuck-workloads.js'
 import { describePodFailure } from '../../src/drain/stuck-pods.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 const daemonSet = {
   apiVersion: 'apps/v1',

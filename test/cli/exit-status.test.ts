@@ -3,7 +3,7 @@ import { runCli } from '../../src/cli/run.js'
 import { problem } from '../../src/model/problem.js'
 import { DryRun } from '../../src/operate/change/dry-run.js'
 import { planListedSteps } from '../../src/operate/change/listed-steps.js'
-import { recorder } from './terminal.js'
+import { recorder } from './support/terminal.js'
 
 const getExitStatus = (line: string, operations: object): Promise<number> =>
   runCli([...line.split(' '), '-o', 'json'], {

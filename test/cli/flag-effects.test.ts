@@ -9,8 +9,8 @@ import { runCli } from '../../src/cli/run.js'
 import { commands } from '../../src/cli/table.js'
 import { flagKey, longFlag, takesValue } from '../../src/cli/usage.js'
 import { demo } from '../support/demo.js'
-import { sampleChecks, sampleObserved } from './sample.js'
-import { recorder } from './terminal.js'
+import { sampleChecks, sampleObserved } from './support/sample.js'
+import { recorder } from './support/terminal.js'
 
 /**
  * Each flag of each command must change what the command does: the functions that it calls, its

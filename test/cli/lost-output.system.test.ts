@@ -2,9 +2,9 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { newStateForEachTest } from '../operate/state-root.js'
+import { newStateForEachTest } from '../operate/support/state-root.js'
 import '../support/compile.js'
-import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
+import { cliMainPath, prepareUnreachableCluster } from './support/unreachable-cluster.js'
 
 newStateForEachTest()
 

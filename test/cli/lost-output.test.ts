@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { newStateForEachTest, root } from '../operate/state-root.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
 import '../support/compile.js'
-import { cliMainPath, prepareUnreachableCluster } from './unreachable-cluster.js'
+import { cliMainPath, prepareUnreachableCluster } from './support/unreachable-cluster.js'
 
 newStateForEachTest()
 

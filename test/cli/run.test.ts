@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { commands } from '../../src/cli/table.js'
 import { ProblemError, problem, problemError } from '../../src/model/problem.js'
-import { sampleChecks, sampleFailedCheck, sampleResult } from './sample.js'
-import { cli, recorder } from './terminal.js'
+import { sampleChecks, sampleFailedCheck, sampleResult } from './support/sample.js'
+import { cli, recorder } from './support/terminal.js'
 
 const directories: string[] = []
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { builtInCluster, smallCluster } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
-import { cli, recorder } from './terminal.js'
+import { cli, recorder } from './support/terminal.js'
 
 describe('wrong usage ends with one message that has a code and a hint, status 2, and nothing on stdout', () => {
   const cases: [string[], string, string][] = [

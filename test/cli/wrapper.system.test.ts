@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { clone, env, newCloneForEachTest } from './small-clone.js'
+import { clone, env, newCloneForEachTest } from './support/small-clone.js'
 
 newCloneForEachTest()
 

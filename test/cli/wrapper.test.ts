@@ -19,7 +19,7 @@ import {
   newCloneForEachTest,
   preparedClone,
   renderMainSource,
-} from './small-clone.js'
+} from './support/small-clone.js'
 
 newCloneForEachTest()
 

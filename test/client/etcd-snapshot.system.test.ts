@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 import {
   cleanUpAfterEachTest,
   cleanup,
   createSnapshotDir,
   startSnapshotMember,
-} from './snapshot-member.js'
+} from './support/snapshot-member.js'
 
 cleanUpAfterEachTest()
 

@@ -3,7 +3,11 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { cleanUpAfterEachTest, createSnapshotDir, startSnapshotMember } from './snapshot-member.js'
+import {
+  cleanUpAfterEachTest,
+  createSnapshotDir,
+  startSnapshotMember,
+} from './support/snapshot-member.js'
 
 cleanUpAfterEachTest()
 

@@ -15,8 +15,8 @@ import {
 } from '../../src/operate/backup/unfinished-restore.js'
 import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { buildCluster, planCluster } from '../../src/operate/reconcile/plan/build.js'
-import { fakeWorld } from '../operate/fake-world.js'
-import { buildChangeRecord } from '../operate/state-root.js'
+import { fakeWorld } from '../operate/support/fake-world.js'
+import { buildChangeRecord } from '../operate/support/state-root.js'
 
 const applied = defaultCluster()
 

@@ -9,7 +9,7 @@ import { loadTogether } from '../../src/config/load-together.js'
 import { validateTogether } from '../../src/config/neighbours.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { codes, getProblemTexts } from '../../src/model/codes.js'
-import { cli } from '../cli/terminal.js'
+import { cli } from '../cli/support/terminal.js'
 
 const first = defaultCluster()
 

@@ -2,8 +2,13 @@ import { describe, expect, it } from 'vitest'
 import { fieldTable } from '../../src/config/fields.js'
 import { otherToolFieldNames } from '../../src/config/other-tools.js'
 import { codes } from '../../src/model/codes.js'
-import { cli } from '../cli/terminal.js'
-import { expectProposalsToRun, machine, machines, runConfigValidate } from './run-validate.js'
+import { cli } from '../cli/support/terminal.js'
+import {
+  expectProposalsToRun,
+  machine,
+  machines,
+  runConfigValidate,
+} from './support/run-validate.js'
 
 describe('the field names and values of another tool', () => {
   it.each([

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { fieldTable, secretType } from '../../src/config/fields.js'
-import { runConfigValidate } from './run-validate.js'
+import { runConfigValidate } from './support/run-validate.js'
 
 const expectHidden = async (spec: string): Promise<void> => {
   const { text, json } = await runConfigValidate(spec)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { machine, machines, runConfigValidate } from './run-validate.js'
+import { machine, machines, runConfigValidate } from './support/run-validate.js'
 
 const zoned = ['a', 'a', 'b'].map((zone, i) =>
   machine(i, `zone: ${zone}, roles: [control-plane, etcd, balancer]`),

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { machine, machines, runConfigValidate } from './run-validate.js'
+import { machine, machines, runConfigValidate } from './support/run-validate.js'
 
 const flags = (component: string, text: string): string =>
   `controlPlane: { extraArgs: { ${component}: { ${text} } } }`

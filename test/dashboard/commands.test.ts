@@ -7,8 +7,8 @@ import { selectOpener } from '../../src/cli/open-browser.js'
 import { runCli } from '../../src/cli/run.js'
 import { getStateDir } from '../../src/operate/state/state.js'
 import type { WatchOptions } from '../../src/operate/watch/watch.js'
-import { cli, recorder } from '../cli/terminal.js'
-import { createScratchDirectory, query, sampleSnapshot } from './sample.js'
+import { cli, recorder } from '../cli/support/terminal.js'
+import { createScratchDirectory, query, sampleSnapshot } from './support/sample.js'
 
 beforeEach(() => void vi.stubEnv('QUORATE_STATE', createScratchDirectory()))
 afterEach(() => void vi.unstubAllEnvs())

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { listDiscoveredMachines } from '../../src/discover/machines.js'
 import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
-import { discoverWithLogins, hosts, ip, vip } from './binary-cluster.js'
-import { FakeLogins } from './fake-logins.js'
+import { discoverWithLogins, hosts, ip, vip } from './support/binary-cluster.js'
+import { FakeLogins } from './support/fake-logins.js'
 
 const listHostNames = ({ hosts }) => hosts.map(({ name }) => name)
 const allNames = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']

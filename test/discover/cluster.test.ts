@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { discoverWithLogins, hosts } from './binary-cluster.js'
-import { FakeLogins } from './fake-logins.js'
+import { discoverWithLogins, hosts } from './support/binary-cluster.js'
+import { FakeLogins } from './support/fake-logins.js'
 
 describe('machine discovery', () => {
   it('fails with the problem of the named host', async () => {

@@ -8,8 +8,8 @@ import { discoverHost } from '../../src/discover/host.js'
 import { runProcess } from '../../src/machine/process.js'
 import { findHostFileText, findRunningProcess } from '../../src/model/discovery.js'
 import { TestCa } from '../client/support/certificates.js'
-import { kubeconfig } from '../doctor/live/discoveries.js'
-import { mayMount } from '../machine/may-mount.js'
+import { kubeconfig } from '../doctor/live/support/discoveries.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 /**
  * Runs the real guest scripts in namespaces that contain only the processes of this test. Each

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Logins } from '../../src/discover/logins.js'
-import { noSshd, type Sshd, startSshd } from '../machine/sshd.js'
+import { noSshd, type Sshd, startSshd } from '../machine/support/sshd.js'
 
 describe.skipIf(noSshd())('logins', () => {
   let sshd: Sshd

@@ -4,9 +4,9 @@ import { buildObservedCluster } from '../../src/discover/observed-cluster.js'
 import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
 import { findHostRisk } from '../../src/drill/faults/host-safety.js'
 import { faultTable } from '../../src/drill/faults/table.js'
-import { ip, kubeconfig } from '../doctor/live/discoveries.js'
-import { sample } from '../doctor/samples.js'
-import { type FakeLoginHost, FakeLogins } from './fake-logins.js'
+import { ip, kubeconfig } from '../doctor/live/support/discoveries.js'
+import { sample } from '../doctor/support/samples.js'
+import { type FakeLoginHost, FakeLogins } from './support/fake-logins.js'
 
 const vip = ip(10)
 

@@ -16,7 +16,7 @@ import {
   httpsCheck,
   listFileFindings,
   withCertificate,
-} from './anonymous-files.js'
+} from './support/anonymous-files.js'
 
 const binaries = { etcd: etcdBinary(), apiServer: apiServerBinary() }
 const configuration = authentication(true, '/livez')

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { withCorrections } from '../../bench/consequences/corrected.js'
 import { diagnoseDiscovery } from '../../src/doctor/diagnose.js'
+import { keepalivedConf, requestScript } from './keepalived/support/configs.js'
 import {
   anonymousAuthDisabled,
   authentication,
@@ -11,8 +12,7 @@ import {
   tls,
   virtualServer,
   withCertificate,
-} from './anonymous-files.js'
-import { keepalivedConf, requestScript } from './keepalived/configs.js'
+} from './support/anonymous-files.js'
 
 const summarize = (files) =>
   listFileFindings(files).map(({ severity, rule }) => `${severity} ${rule}`)

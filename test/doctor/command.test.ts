@@ -5,9 +5,9 @@ import { rules } from '../../src/doctor/analyzers.js'
 import { inferHostsFromPaths } from '../../src/doctor/infer-hosts.js'
 import { limits } from '../../src/doctor/limits.js'
 import { createRedaction } from '../../src/doctor/secrets.js'
-import { cli } from '../cli/terminal.js'
-import { doctor, runDoctorAsJson, useFileDirectories } from './run-doctor.js'
-import { sample } from './samples.js'
+import { cli } from '../cli/support/terminal.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from './support/run-doctor.js'
+import { sample } from './support/samples.js'
 
 const createDirectory = useFileDirectories()
 

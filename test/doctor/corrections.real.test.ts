@@ -7,8 +7,8 @@ import { parseCorrection } from '../../src/doctor/correction.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
 import { findRealBinaries } from '../support/real/binaries.js'
 import { hasBinaryInRoot, mayUnshare, runInSandbox } from '../support/real/inside.js'
-import { useFileDirectories } from './run-doctor.js'
-import { diagnose } from './samples.js'
+import { useFileDirectories } from './support/run-doctor.js'
+import { diagnose } from './support/samples.js'
 
 /**
  * Files are put together from lines that people write. QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS

@@ -6,8 +6,8 @@ import {
   listFindings,
   listUnexamined,
   repository,
-} from './ansible/repository.js'
-import { sample } from './samples.js'
+} from './ansible/support/repository.js'
+import { sample } from './support/samples.js'
 
 const withTasks = (hosts, ...tasks) => repository({ 'join.yml': [{ hosts, tasks }] })
 const firstAddress = '{{ hostvars[groups.control_plane[0]].ansible_host }}'

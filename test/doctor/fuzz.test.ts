@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { analyzers } from '../../src/doctor/analyzers.js'
-import { diagnose, fixtures } from './samples.js'
+import { diagnose, fixtures } from './support/samples.js'
 
 // QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS search further.
 const settings = {

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { withCorrections } from '../../bench/consequences/corrected.js'
-import { keepalivedConf, requestScript, validKeepalivedParts } from './keepalived/configs.js'
-import { diagnose } from './samples.js'
+import {
+  keepalivedConf,
+  requestScript,
+  validKeepalivedParts,
+} from './keepalived/support/configs.js'
+import { diagnose } from './support/samples.js'
 
 type File = { path: string; text: string }
 

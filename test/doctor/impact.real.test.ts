@@ -3,12 +3,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { parse } from 'yaml'
 import { doctor } from '../../src/operate/commands/doctor.js'
 import { packageFile } from '../../src/package.js'
-import { cli } from '../cli/terminal.js'
+import { cli } from '../cli/support/terminal.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { generateCluster } from '../impact/stored/cluster.js'
-import { storeObjects } from '../impact/stored/etcd.js'
-import { secret } from '../impact/stored/objects.js'
+import { generateCluster } from '../impact/support/stored/cluster.js'
+import { storeObjects } from '../impact/support/stored/etcd.js'
+import { secret } from '../impact/support/stored/objects.js'
 
 const [etcd, binary] = [etcdBinary(), apiServerBinary()]
 

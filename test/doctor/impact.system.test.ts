@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { readLiveCluster } from '../../src/operate/commands/doctor-live.js'
-import { hosts, ip } from '../discover/binary-cluster.js'
-import { FakeLogins } from '../discover/fake-logins.js'
-import { generateCluster } from '../impact/stored/cluster.js'
-import { startPagedApi } from '../impact/stored/paged-api.js'
-import { useFileDirectories } from './run-doctor.js'
+import { hosts, ip } from '../discover/support/binary-cluster.js'
+import { FakeLogins } from '../discover/support/fake-logins.js'
+import { generateCluster } from '../impact/support/stored/cluster.js'
+import { startPagedApi } from '../impact/support/stored/paged-api.js'
+import { useFileDirectories } from './support/run-doctor.js'
 
 const writeFiles = useFileDirectories()
 const overSsh = { paths: [], hosts: [`admin@${ip(31)}`] }

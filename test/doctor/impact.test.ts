@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
 import { doctor } from '../../src/operate/commands/doctor.js'
-import { cli } from '../cli/terminal.js'
-import { generateCluster, rackLabel } from '../impact/stored/cluster.js'
-import { buildNode, buildPodSpec, buildReadyPod, secret } from '../impact/stored/objects.js'
-import { respondWith, startPagedApi } from '../impact/stored/paged-api.js'
-import { useFileDirectories } from './run-doctor.js'
+import { cli } from '../cli/support/terminal.js'
+import { generateCluster, rackLabel } from '../impact/support/stored/cluster.js'
+import { buildNode, buildPodSpec, buildReadyPod, secret } from '../impact/support/stored/objects.js'
+import { respondWith, startPagedApi } from '../impact/support/stored/paged-api.js'
+import { useFileDirectories } from './support/run-doctor.js'
 
 const writeFiles = useFileDirectories()
 

@@ -7,7 +7,7 @@ import { getTiming } from '../../src/config/timing.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
 import { renderCorosync } from '../../src/virtual-ip/pacemaker/corosync.js'
-import { diagnose } from './samples.js'
+import { diagnose } from './support/samples.js'
 
 const examples = join(import.meta.dirname, '../../examples')
 const directory = mkdtempSync(join(tmpdir(), 'quorate-own-files-'))

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { limits } from '../../src/doctor/limits.js'
-import { virtualServer } from './anonymous-files.js'
-import { keepalivedConf, validKeepalivedParts } from './keepalived/configs.js'
-import { doctor, runDoctorAsJson, useFileDirectories } from './run-doctor.js'
-import { sample } from './samples.js'
+import { keepalivedConf, validKeepalivedParts } from './keepalived/support/configs.js'
+import { virtualServer } from './support/anonymous-files.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from './support/run-doctor.js'
+import { sample } from './support/samples.js'
 
 const createDirectory = useFileDirectories()
 const diagnoseFiles = (files, ...args: string[]) =>

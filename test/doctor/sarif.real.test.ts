@@ -2,8 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { testCache } from '../support/images.js'
-import { doctor, useFileDirectories } from './run-doctor.js'
-import { sample } from './samples.js'
+import { doctor, useFileDirectories } from './support/run-doctor.js'
+import { sample } from './support/samples.js'
 
 const createDirectory = useFileDirectories()
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { listFindings } from './ansible/repository.js'
-import { doctor, runDoctorAsJson, useFileDirectories } from './run-doctor.js'
-import { sample } from './samples.js'
+import { listFindings } from './ansible/support/repository.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from './support/run-doctor.js'
+import { sample } from './support/samples.js'
 
 const createDirectory = useFileDirectories()
 const config = sample('haproxy/haproxy.cfg', 'client 1h', 'client 9s').text

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { requireControls, requireRow } from '../../bench/support/drills.js'
-import { sampleReport } from './report/sample.js'
+import { sampleReport } from './report/support/sample.js'
 
 const { faults } = sampleReport()
 const run = faults.find((fault) => fault.control === undefined && fault.verdict === 'pass')

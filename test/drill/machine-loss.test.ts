@@ -6,7 +6,7 @@ import { chooseVictims } from '../../src/drill/choose-victims.js'
 import { findLocalMachines } from '../../src/drill/faults/local-machines.js'
 import { createPredictor } from '../../src/drill/outage-limits.js'
 import { planDrill } from '../../src/drill/plan-drill.js'
-import { buildApiState, toCluster } from './kubeconfig/api-state.js'
+import { buildApiState, toCluster } from './kubeconfig/support/api-state.js'
 
 const apiOnly = (nodes: string) => toCluster(buildApiState(nodes))
 

@@ -14,7 +14,7 @@ import {
   proxyAttribute,
   quorumWatchScript,
 } from '../../src/virtual-ip/pacemaker/names.js'
-import { colocated, named } from '../render/clusters.js'
+import { colocated, named } from '../render/support/clusters.js'
 import { mayUnshare, runInSandbox } from '../support/real/inside.js'
 
 const canRun = mayUnshare()

@@ -7,8 +7,14 @@ import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { quorate } from '../support/lab/quorate.js'
-import { buildTarArchive, createTestImage, otherArch, run, useTempDirectories } from './images.js'
-import { freePort, startRegistry } from './registry.js'
+import {
+  buildTarArchive,
+  createTestImage,
+  otherArch,
+  run,
+  useTempDirectories,
+} from './support/images.js'
+import { freePort, startRegistry } from './support/registry.js'
 
 const newDirectory = useTempDirectories()
 const registry = await startRegistry(newDirectory())

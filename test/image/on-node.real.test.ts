@@ -7,7 +7,7 @@ import { readImageArchive } from '../../src/image/read-archive.js'
 import { withImageArchive } from '../../src/image/write-archive.js'
 import { findRealBinaries } from '../support/real/binaries.js'
 import { mayUnshare, runInSandbox } from '../support/real/inside.js'
-import { createTestImage, run, useTempDirectories } from './images.js'
+import { createTestImage, run, useTempDirectories } from './support/images.js'
 
 const newDirectory = useTempDirectories()
 const { root, bin } = await findRealBinaries()

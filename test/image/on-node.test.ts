@@ -4,9 +4,9 @@ import { compareNodeImages, reconcileNodeImages } from '../../src/image/on-node.
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { buildImageStoreAccess } from '../../src/steps/loaded-images.js'
-import { released } from '../features/takeover/clusters.js'
+import { released } from '../features/takeover/support/clusters.js'
 import { FakeMachine } from '../support/fake-machine.js'
-import { createTestImage, useTempDirectories } from './images.js'
+import { createTestImage, useTempDirectories } from './support/images.js'
 
 const newDirectory = useTempDirectories()
 const [store, scratch] = [newDirectory(), newDirectory()]

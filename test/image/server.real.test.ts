@@ -19,8 +19,8 @@ import { openPuller } from '../../src/image/pull.js'
 import { readImageArchive } from '../../src/image/read-archive.js'
 import { createImageServer } from '../../src/image/server.js'
 import { mayUnshare } from '../support/real/inside.js'
-import { createTestImage, otherArch, run, useTempDirectories } from './images.js'
-import { freePort, serve, startRegistry } from './registry.js'
+import { createTestImage, otherArch, run, useTempDirectories } from './support/images.js'
+import { freePort, serve, startRegistry } from './support/registry.js'
 
 const newDirectory = useTempDirectories()
 const plainRegistry = await startRegistry(newDirectory())

@@ -2,9 +2,9 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { predictDomainImpacts } from '../../src/impact/predict.js'
 import { collections, readClusterObjects } from '../../src/impact/read.js'
 import { neverMs } from '../support/never.js'
-import { generateCluster } from './stored/cluster.js'
-import { buildObject, buildReadyPod, secret } from './stored/objects.js'
-import { respondWith, startPagedApi } from './stored/paged-api.js'
+import { generateCluster } from './support/stored/cluster.js'
+import { buildObject, buildReadyPod, secret } from './support/stored/objects.js'
+import { respondWith, startPagedApi } from './support/stored/paged-api.js'
 
 const otherKinds = (kind: string): string[] =>
   Object.keys(collections)

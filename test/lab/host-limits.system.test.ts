@@ -5,8 +5,8 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { raiseHostLimits } from '../../src/lab/host-limits.js'
 import type { EventBody } from '../../src/model/event.js'
-import { catchProblemError } from '../machine/contract.js'
-import { mayMount } from '../machine/may-mount.js'
+import { catchProblemError } from '../machine/support/contract.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 /** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
 describe('host limits', () => {

@@ -7,7 +7,7 @@ import { defaultClusterMemoryBytes } from '../../src/config/lab-memory.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import { requireMemory } from '../../src/lab/host-memory.js'
 import { roles } from '../../src/model/cluster.js'
-import { catchProblemError } from '../machine/contract.js'
+import { catchProblemError } from '../machine/support/contract.js'
 
 describe('the memory of this computer', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-memory-'))

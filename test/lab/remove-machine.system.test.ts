@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { removeMachine } from '../../src/lab/container.js'
 import { labPaths } from '../../src/lab/paths.js'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 it.runIf(mayMount())('removes a machine whose state directory is a symbolic link', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-remove-'))

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { FakeMachine, fakeFleet, type Responder } from '../support/fake-machine.js'
-import { machineContract } from './contract.js'
+import { machineContract } from './support/contract.js'
 
 /**
  * Runs the scripts of a fake machine with this computer's shell. The fake itself must not change

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
-import { useTempDirectories } from '../image/images.js'
+import { useTempDirectories } from '../image/support/images.js'
 import { likeAMac } from '../support/laptop/like-a-mac.js'
 
 const env = { ...process.env, ...likeAMac(useTempDirectories()()) }

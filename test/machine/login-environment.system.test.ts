@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { run } from './login-shell.js'
+import { run } from './support/login-shell.js'
 
 const serve = async (body: string): Promise<number> => {
   const server = createServer((_, response) => response.end(body)).listen(0, '127.0.0.2')

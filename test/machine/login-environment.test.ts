@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { listNoProxyHosts } from '../../src/machine/login-environment.js'
 import { demo } from '../support/demo.js'
-import { run } from './login-shell.js'
+import { run } from './support/login-shell.js'
 
 describe('the environment of a script on a machine', () => {
   it('has the usual umask, and no variable that kubeadm would copy into a static pod', async () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { formatShellCommand, runProcess, shellQuote } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import '../support/compile.js'
-import { catchProblemError } from './contract.js'
+import { catchProblemError } from './support/contract.js'
 
 /** Number of processes with this argument. */
 const countProcesses = async (argument: string): Promise<number> =>

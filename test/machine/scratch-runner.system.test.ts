@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { remoteScratchRunner } from '../../src/machine/remote-scratch-runner.js'
 import { localScratchRunner } from '../../src/machine/scratch-runner.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { useTempDirectories } from '../image/images.js'
-import { noSshd, type Sshd, startSshd } from './sshd.js'
+import { useTempDirectories } from '../image/support/images.js'
+import { noSshd, type Sshd, startSshd } from './support/sshd.js'
 
 const dir = useTempDirectories()()
 const binaries = { shell: '/bin/sh', perl: '/usr/bin/perl' }

@@ -3,13 +3,13 @@ import { dirname } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { getControlPath } from '../../src/machine/ssh-target.js'
-import { catchProblemError } from './contract.js'
-import { fakeMaster } from './fake-master.js'
+import { catchProblemError } from './support/contract.js'
+import { fakeMaster } from './support/fake-master.js'
 import {
   cleanUpAfterEachTest,
   connectionCleanups,
   socketPath,
-} from './shared-connection-fixture.js'
+} from './support/shared-connection-fixture.js'
 
 cleanUpAfterEachTest()
 

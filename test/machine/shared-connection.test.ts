@@ -5,12 +5,12 @@ import {
   NotStarted,
   SharedConnection,
 } from '../../src/machine/shared-connection.js'
-import { type FakeMasterOptions, fakeMaster } from './fake-master.js'
+import { type FakeMasterOptions, fakeMaster } from './support/fake-master.js'
 import {
   cleanUpAfterEachTest,
   connectionCleanups,
   socketPath,
-} from './shared-connection-fixture.js'
+} from './support/shared-connection-fixture.js'
 
 cleanUpAfterEachTest()
 

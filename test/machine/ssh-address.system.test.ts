@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createHostDialer } from '../../src/machine/dial.js'
 import { isSshRefusal } from '../../src/machine/ssh-errors.js'
 import { createSshMachine } from '../../src/machine/ssh-fleet.js'
-import { catchProblemError } from './contract.js'
-import { noSshd, type Sshd, startSshd } from './sshd.js'
+import { catchProblemError } from './support/contract.js'
+import { noSshd, type Sshd, startSshd } from './support/sshd.js'
 
 describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   let sshd: Sshd

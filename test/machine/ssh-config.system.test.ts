@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHostDialer } from '../../src/machine/dial.js'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { noSshd, type Sshd, startSshd } from './sshd.js'
+import { noSshd, type Sshd, startSshd } from './support/sshd.js'
 
 /**
  * A host with its name, port and user in ssh_config, which is reachable only through another host.

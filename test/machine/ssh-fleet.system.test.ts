@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest'
 import { createSshFleet } from '../../src/machine/ssh-fleet.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { demo } from '../support/demo.js'
-import { catchProblemError } from './contract.js'
-import { cluster } from './loopback-cluster.js'
-import { noSshd, startSshd } from './sshd.js'
+import { catchProblemError } from './support/contract.js'
+import { cluster } from './support/loopback-cluster.js'
+import { noSshd, startSshd } from './support/sshd.js'
 
 describe('a fleet over SSH', () => {
   it('sends no command and opens no connection when its guard refuses', async () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { getControlDir } from '../../src/machine/control-dir.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { createSshFleet, createSshMachine, getMachineByName } from '../../src/machine/ssh-fleet.js'
-import { cluster } from './loopback-cluster.js'
+import { cluster } from './support/loopback-cluster.js'
 
 describe('a fleet over SSH', () => {
   it('finds its machines, and lists them in the error for an unknown one', () => {

@@ -16,8 +16,8 @@ import { hasPidExited } from '../../src/elect/processes.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { getControlPath } from '../../src/machine/ssh-target.js'
 import { neverMs } from '../support/never.js'
-import { catchProblemError, machineContract } from './contract.js'
-import { noSshd, type Sshd, startSshd } from './sshd.js'
+import { catchProblemError, machineContract } from './support/contract.js'
+import { noSshd, type Sshd, startSshd } from './support/sshd.js'
 
 const skipReason = noSshd()
 

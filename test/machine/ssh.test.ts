@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { SshMachine } from '../../src/machine/ssh.js'
-import { catchProblemError } from './contract.js'
+import { catchProblemError } from './support/contract.js'
 
 let dir = ''
 

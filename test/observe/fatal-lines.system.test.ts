@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
-import { lines } from '../steps/diagnosis/outputs.js'
+import { lines } from '../steps/diagnosis/support/outputs.js'
 
 const functions = guestFile('observe/fatal-lines.sh')
 

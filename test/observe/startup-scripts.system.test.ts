@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 /** The boot ended at 100. The variables `since` and `enabled` describe every unit. */
 const systemctl = `#!/bin/sh

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { findStrayManifests } from '../../src/observe/stray-manifests.js'
-import { manifestFile } from './manifest-file.js'
+import { manifestFile } from './support/manifest-file.js'
 
 const original = manifestFile('etcd')
 

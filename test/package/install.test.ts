@@ -2,7 +2,7 @@ import { copyFileSync, existsSync, readdirSync, realpathSync, writeFileSync } fr
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { packageFile, packageVersion } from '../../src/package.js'
-import { installations, run } from './installations.js'
+import { installations, run } from './support/installations.js'
 
 const { dir, ...installers } = installations()
 let [archive, gitUrl] = ['', '']

@@ -11,7 +11,7 @@ import {
   buildKubeadmPkiFiles,
   foreignCaKinds,
   generateOpensslCa,
-} from './foreign.js'
+} from './support/foreign.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 

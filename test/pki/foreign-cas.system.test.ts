@@ -17,14 +17,14 @@ import {
   rotationPhases,
 } from '../../src/pki/rotation.js'
 import { caDigest } from '../../src/render/identity.js'
-import { named, stacked } from '../render/clusters.js'
+import { named, stacked } from '../render/support/clusters.js'
 import {
   adoptOpensslCa,
   buildKubeadmPkiFiles,
   foreignCaKinds,
   generateOpensslCa,
-} from './foreign.js'
-import { issueMachineFiles } from './read.js'
+} from './support/foreign.js'
+import { issueMachineFiles } from './support/read.js'
 
 let root: string
 

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openPki } from '../../src/pki/pki.js'
-import { named, stacked } from '../render/clusters.js'
-import { issueMachineFiles } from './read.js'
+import { named, stacked } from '../render/support/clusters.js'
+import { issueMachineFiles } from './support/read.js'
 
 const run = promisify(execFile)
 /** Issuing takes most of the time, so all tests read the same files. */

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { openPki } from '../../src/pki/pki.js'
-import { externalEtcd, named, stacked } from '../render/clusters.js'
-import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './read.js'
+import { externalEtcd, named, stacked } from '../render/support/clusters.js'
+import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './support/read.js'
 
 const day = 86_400_000
 /** Issuing takes most of the time, so all tests read the same files. */

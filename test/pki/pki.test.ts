@@ -6,9 +6,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { renewLeaves } from '../../src/pki/leaves.js'
 import { findPki, openPki, type Pki } from '../../src/pki/pki.js'
-import { externalEtcd, named, stacked } from '../render/clusters.js'
-import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './read.js'
-import { writeReadyKeys } from './ready.js'
+import { externalEtcd, named, stacked } from '../render/support/clusters.js'
+import { getIssuedCertificate, inspectIssuedKubeconfig, issueMachineFiles } from './support/read.js'
+import { writeReadyKeys } from './support/ready.js'
 
 const day = 86_400_000
 let dir: string

@@ -2,9 +2,9 @@ import { X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { openPki } from '../../src/pki/pki.js'
 import { renewCAs } from '../../src/pki/renew-cas.js'
-import { externalEtcd } from '../render/clusters.js'
-import { verifyWithOpenssl } from './read.js'
-import { day, dir, files, newKeysForEachTest, pkiDir, root } from './renewal-fixture.js'
+import { externalEtcd } from '../render/support/clusters.js'
+import { verifyWithOpenssl } from './support/read.js'
+import { day, dir, files, newKeysForEachTest, pkiDir, root } from './support/renewal-fixture.js'
 
 newKeysForEachTest()
 

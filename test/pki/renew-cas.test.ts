@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { renewCAs } from '../../src/pki/renew-cas.js'
 import { caDigest } from '../../src/render/identity.js'
-import { day, dir, files, newKeysForEachTest, pkiDir } from './renewal-fixture.js'
+import { day, dir, files, newKeysForEachTest, pkiDir } from './support/renewal-fixture.js'
 
 newKeysForEachTest()
 

@@ -4,7 +4,7 @@ import { splitPemBlocks } from '../../src/base/pem.js'
 import { exportCAs, replaceCAs } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, endRotation, enterPhase, isSuccessor } from '../../src/pki/rotation.js'
-import { verifyWithOpenssl } from './read.js'
+import { verifyWithOpenssl } from './support/read.js'
 import {
   dir,
   issueCurrentFiles,
@@ -13,7 +13,7 @@ import {
   newKeysForEachTest,
   pkiDir,
   root,
-} from './rotation-fixture.js'
+} from './support/rotation-fixture.js'
 
 newKeysForEachTest()
 

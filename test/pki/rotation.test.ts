@@ -20,7 +20,7 @@ import {
   newKeysForEachTest,
   pkiDir,
   root,
-} from './rotation-fixture.js'
+} from './support/rotation-fixture.js'
 
 newKeysForEachTest()
 

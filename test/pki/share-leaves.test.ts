@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import { adoptCAs, caFileNames } from '../../src/pki/cas.js'
 import { openPki } from '../../src/pki/pki.js'
 import { exportLeaves, importLeaves } from '../../src/pki/share-leaves.js'
-import { named, stacked } from '../render/clusters.js'
+import { named, stacked } from '../render/support/clusters.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-leaves-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))

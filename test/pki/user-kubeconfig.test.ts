@@ -7,7 +7,7 @@ import { userKubeconfig } from '../../src/operate/commands/user-kubeconfig.js'
 import { generateCa } from '../../src/pki/issue.js'
 import { renderKubeconfig } from '../../src/pki/kubeconfig.js'
 import { issueKubeconfig, parseUserRequest } from '../../src/pki/user-kubeconfig.js'
-import { recorder } from '../cli/terminal.js'
+import { recorder } from '../cli/support/terminal.js'
 
 const now = Date.parse('2030-01-01T00:00:00Z')
 

@@ -16,7 +16,7 @@ import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { postRestoreStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { demo } from '../support/demo.js'
-import { bootstrap } from './bootstrap.js'
+import { bootstrap } from './support/bootstrap.js'
 
 const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({
   name,

@@ -6,7 +6,7 @@ import {
   listChecksWithoutEndpoint,
 } from '../../src/plan/machine-removal-phases.js'
 import { planRollout } from '../../src/plan/rollout.js'
-import { bootstrap } from './bootstrap.js'
+import { bootstrap } from './support/bootstrap.js'
 
 it('removes machines before the others delete their routes, and checks the others only after that', () => {
   const fullCluster = defaultCluster()

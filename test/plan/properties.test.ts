@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Slot } from '../../src/plan/expand.js'
-import { type Change, commands, planSituation, situations } from './changes.js'
+import { type Change, commands, planSituation, situations } from './support/changes.js'
 
 /** The phases after which a new machine passes a check. */
 const servedBy: Record<string, string[]> = {

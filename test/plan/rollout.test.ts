@@ -10,7 +10,7 @@ import {
   withEtcdDiskLane,
   withRunningNodes,
 } from '../../src/plan/rollout.js'
-import { bootstrap } from './bootstrap.js'
+import { bootstrap } from './support/bootstrap.js'
 
 const cluster = defaultCluster()
 const slots = expandStages(cluster, bootstrap)

@@ -6,7 +6,7 @@ import { runProcess } from '../../src/machine/process.js'
 import { nodes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { inspectQueues } from '../../src/preflight/queue.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 describe('nftables queue support', () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-queue-'))

@@ -7,7 +7,7 @@ import { type HostFacts, parseHostFacts } from '../../src/preflight/facts.js'
 import type { FailedConnection } from '../../src/preflight/rules/cross-host.js'
 import { disk, diskNeeds } from '../../src/preflight/rules/resources.js'
 import { crossHostRules, rules } from '../../src/preflight/rules.js'
-import { largeDisk } from './large-disk.js'
+import { largeDisk } from './support/large-disk.js'
 
 const cluster: Cluster = defaultCluster()
 const [lb, , cp] = cluster.machines

@@ -28,7 +28,7 @@ import {
   listFilesRecursively,
   recordedReleases,
   unpackTo,
-} from './fixtures.js'
+} from './support/fixtures.js'
 
 const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
 

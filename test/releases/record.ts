@@ -7,12 +7,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { createTestImage } from '../image/images.js'
-import { surfaceOf } from '../releases/surface.js'
+import { createTestImage } from '../image/support/images.js'
 import { shapes } from '../support/kubeadm/hosts.js'
 import { ownersCluster } from '../support/kubeadm/owner.js'
 import { clusters, machine, started } from '../support/lab/clusters.js'
 import { findHelm } from '../support/shop/helm.js'
+import { surfaceOf } from './support/surface.js'
 
 const outputDir = resolve('.quorate/release')
 mkdirSync(outputDir, { recursive: true })

@@ -35,7 +35,7 @@ import { appliedPath, intendedPath, sharedLeavesPath } from '../../src/render/id
 import { takeLock } from '../../src/run/lock.js'
 import { compareThreeWay } from '../../src/steps/edits/compare.js'
 import { readFileVersions } from '../../src/steps/edits/last-written.js'
-import { newStateForEachTest, root } from '../operate/state-root.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
 import {
   findReleaseBackup,
   fixture,
@@ -44,7 +44,7 @@ import {
   readRecordedEvents,
   recordedReleases,
   unpackTo,
-} from './fixtures.js'
+} from './support/fixtures.js'
 
 newStateForEachTest()
 

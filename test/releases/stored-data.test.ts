@@ -31,8 +31,8 @@ import {
 } from '../../src/operate/state/state.js'
 import { findPki } from '../../src/pki/pki.js'
 import { takeLock } from '../../src/run/lock.js'
-import { newStateForEachTest, root } from '../operate/state-root.js'
-import { findReleaseBackup, fixture, readFileContents, unpackTo } from './fixtures.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
+import { findReleaseBackup, fixture, readFileContents, unpackTo } from './support/fixtures.js'
 
 newStateForEachTest()
 

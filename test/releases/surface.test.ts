@@ -5,16 +5,16 @@ import { parseCommandLine } from '../../src/cli/parse.js'
 import { commands, groups } from '../../src/cli/table.js'
 import { previousTimings } from '../../src/config/deprecated-values.js'
 import { previousCodes } from '../../src/model/codes/releases.js'
-import { newStateForEachTest, root } from '../operate/state-root.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
 import {
   fixture,
   listFilesRecursively,
   readRecordedEvents,
   recordedReleases,
   unpackTo,
-} from './fixtures.js'
-import { toStepLine } from './running-surface.js'
-import { surfaceOf } from './surface.js'
+} from './support/fixtures.js'
+import { toStepLine } from './support/running-surface.js'
+import { surfaceOf } from './support/surface.js'
 
 newStateForEachTest()
 let currentSurface: Set<string>

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { apiGateFiles } from '../../src/render/api-health-gate.js'
-import { fast, named, stacked } from './clusters.js'
-import { otherControlPlanes } from './other-control-planes.js'
+import { fast, named, stacked } from './support/clusters.js'
+import { otherControlPlanes } from './support/other-control-planes.js'
 
 /**
  * Runs the health gate with the real perl and the settings of its unit, against a simulated member.

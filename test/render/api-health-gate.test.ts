@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { needsApiGate } from '../../src/render/api-health-gate.js'
-import { colocated, externalEtcd, named, stacked } from './clusters.js'
+import { colocated, externalEtcd, named, stacked } from './support/clusters.js'
 
 describe('a health gate', () => {
   it('exists for an API server with its own member, if there are other API servers', () => {

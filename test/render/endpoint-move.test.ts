@@ -3,7 +3,7 @@ import type { BalancedApiAddress, Cluster } from '../../src/model/cluster.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
 import { renderKubeadmConfig, withoutEndpoint } from '../../src/render/kubeadm.js'
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
-import { fast, named, stacked } from './clusters.js'
+import { fast, named, stacked } from './support/clusters.js'
 
 const previous: BalancedApiAddress = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }
 const next: BalancedApiAddress = { address: '10.99.0.9', port: 6443, virtualRouterId: 78 }

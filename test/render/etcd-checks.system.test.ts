@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { etcdChecksFiles } from '../../src/render/etcd-checks.js'
-import { externalEtcd, fast } from './clusters.js'
-import { apiServerTls, listenOnAll } from './other-control-planes.js'
+import { externalEtcd, fast } from './support/clusters.js'
+import { apiServerTls, listenOnAll } from './support/other-control-planes.js'
 
 const connections = `0 0 127.0.0.1:4001 127.0.0.4:2379 users:(("kube-apiserver",pid=1,fd=9))
 0 0 127.0.0.1:4002 127.0.0.4:2379 users:(("etcdctl",pid=2,fd=9))`

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { needsEtcdChecks } from '../../src/render/etcd-checks.js'
-import { externalEtcd, stacked } from './clusters.js'
+import { externalEtcd, stacked } from './support/clusters.js'
 
 describe('the checks of separate etcd members', () => {
   it('run only on control planes with separate members', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { hostedCommand } from '../../src/features/hosted/render/flags.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
-import { fast, named, stacked } from './clusters.js'
+import { fast, named, stacked } from './support/clusters.js'
 
 describe('flags of the user', () => {
   const extraArgs = {

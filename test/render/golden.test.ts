@@ -24,7 +24,14 @@ import { renderKubeletFlags, renderWorkerKubeletConfig } from '../../src/render/
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { renderKeepalivedDropIn } from '../../src/virtual-ip/keepalived/files.js'
 import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
-import { colocated, externalEtcd, fast, getTestPodCidr, named, stacked } from './clusters.js'
+import {
+  colocated,
+  externalEtcd,
+  fast,
+  getTestPodCidr,
+  named,
+  stacked,
+} from './support/clusters.js'
 
 const lab = { lab: true }
 const hosts = { lab: false, isHost: true }

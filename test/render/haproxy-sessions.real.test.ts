@@ -10,8 +10,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { controlPlanes } from '../../src/model/cluster.js'
 import { packageFile } from '../../src/package.js'
 import { haproxyConfig, haproxySessionsPath } from '../../src/render/haproxy.js'
-import { fast, stacked } from './clusters.js'
-import { apiServerTls, listenOnAll } from './other-control-planes.js'
+import { fast, stacked } from './support/clusters.js'
+import { apiServerTls, listenOnAll } from './support/other-control-planes.js'
 
 const waitOptions = { timeout: 60_000 }
 

@@ -8,7 +8,7 @@ import { apiEndpoints, endpointUrl } from '../../src/render/endpoint.js'
 import { renderNodeLocal } from '../../src/render/node-local.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
-import { base, colocated, fast, getTestPodCidr, named } from './clusters.js'
+import { base, colocated, fast, getTestPodCidr, named } from './support/clusters.js'
 
 const host = colocated({ name: 'host' })
 

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 const block = '# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { machineFiles } from '../../src/render/machine-files.js'
-import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
+import { colocated, externalEtcd, fast, named, stacked } from './support/clusters.js'
 
 const options = { lab: true, iface: 'host0' }
 

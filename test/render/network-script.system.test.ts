@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-network-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { beforeEach, expect, it, onTestFinished } from 'vitest'
 import { packageFile } from '../../src/package.js'
-import { freePort } from '../image/registry.js'
+import { freePort } from '../image/support/registry.js'
 
 /**
  * Runs the real script with loopback addresses as machines. TCP sends nothing to a multicast

@@ -27,7 +27,7 @@ import { networkUnit } from '../../src/render/routes.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { findRealBinaries } from '../support/real/binaries.js'
 import { hasBinaryInRoot, mayUnshare, runInSandbox } from '../support/real/inside.js'
-import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
+import { colocated, externalEtcd, fast, named, stacked } from './support/clusters.js'
 
 /**
  * Tests every rendered file with the binary that reads it, because golden files do not show that

@@ -31,7 +31,15 @@ import {
   masterDownMs,
   renderKeepalived,
 } from '../../src/virtual-ip/keepalived/config.js'
-import { base, colocated, externalEtcd, fast, getTestPodCidr, named, stacked } from './clusters.js'
+import {
+  base,
+  colocated,
+  externalEtcd,
+  fast,
+  getTestPodCidr,
+  named,
+  stacked,
+} from './support/clusters.js'
 
 const balancersOnly = (count: number): Cluster =>
   base(

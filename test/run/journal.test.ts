@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { openJournal, startRun } from '../../src/run/journal.js'
-import { newStateForEachTest, root } from '../operate/state-root.js'
+import { newStateForEachTest, root } from '../operate/support/state-root.js'
 
 newStateForEachTest()
 

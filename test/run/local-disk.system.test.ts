@@ -7,7 +7,7 @@ import { replaceFile } from '../../src/base/atomic-file.js'
 import { openJournal, startRun } from '../../src/run/journal.js'
 import { takeLock } from '../../src/run/lock.js'
 import { asProblem } from '../../src/run/runner.js'
-import { mayMount } from '../machine/may-mount.js'
+import { mayMount } from '../machine/support/may-mount.js'
 
 describe.skipIf(!mayMount())('a full disk on this computer', () => {
   let disk: string

@@ -8,7 +8,7 @@ import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/bala
 import type { StepContext } from '../../src/steps/context.js'
 import { balancerConfigPaths } from '../../src/steps/units.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 import { fakeFleet } from '../support/fake-machine.js'
 
 it('reads what apt would install, and what an interrupted update has left', () => {

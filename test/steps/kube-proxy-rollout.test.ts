@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { clusterObjects } from '../../src/render/addons.js'
 import { declareObjects } from '../../src/steps/cluster-objects.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 const cluster = stacked()
 const nodeCount = 3

@@ -4,7 +4,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
 import { fakeFleet } from '../support/fake-machine.js'
-import { withEachRequestTimingOut } from './slow-api.js'
+import { withEachRequestTimingOut } from './support/slow-api.js'
 
 const cluster = defaultCluster()
 const { address, port } = cluster.endpoint

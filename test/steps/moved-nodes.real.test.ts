@@ -4,7 +4,7 @@ import type { StepContext } from '../../src/steps/context.js'
 import { declareNodes } from '../../src/steps/nodes.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { colocated, stacked } from '../render/clusters.js'
+import { colocated, stacked } from '../render/support/clusters.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 

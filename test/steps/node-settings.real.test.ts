@@ -8,8 +8,8 @@ import { buildSuccessorNode } from '../../src/steps/node-settings.js'
 import { declareNodes, withDeclaredNode } from '../../src/steps/nodes.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { mayMount } from '../machine/may-mount.js'
-import { stacked } from '../render/clusters.js'
+import { mayMount } from '../machine/support/may-mount.js'
+import { stacked } from '../render/support/clusters.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 

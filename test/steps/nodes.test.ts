@@ -4,7 +4,7 @@ import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
 import type { Cluster, Role } from '../../src/model/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { declareNodes } from '../../src/steps/nodes.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 const controlPlaneTaint = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
 const userTaint = { key: 'maintenance', effect: 'NoExecute' }

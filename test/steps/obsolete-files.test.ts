@@ -15,7 +15,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { buildStepFactsQuery } from '../../src/steps/facts-query.js'
 import { obsoleteFiles, removeObsoleteFilesScript } from '../../src/steps/obsolete-files.js'
-import { colocated, externalEtcd, fast, stacked } from '../render/clusters.js'
+import { colocated, externalEtcd, fast, stacked } from '../render/support/clusters.js'
 
 /**
  * Runs the upgrade script with a real shell on a simulated machine. Its systemctl stores the state

@@ -7,7 +7,7 @@ import { openPki } from '../../src/pki/pki.js'
 import { renewCAs } from '../../src/pki/renew-cas.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { renewExpiredCertificates } from '../../src/steps/renew-expired.js'
-import { named, stacked } from '../render/clusters.js'
+import { named, stacked } from '../render/support/clusters.js'
 import { FakeMachine } from '../support/fake-machine.js'
 
 const day = 86_400_000

@@ -8,7 +8,7 @@ import { runProcess } from '../../src/machine/process.js'
 import { reconcileAfterRestore } from '../../src/steps/after-restore.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { demo } from '../support/demo.js'
-import { withEachRequestTimingOut } from './slow-api.js'
+import { withEachRequestTimingOut } from './support/slow-api.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))

@@ -7,7 +7,7 @@ import { declareObjects } from '../../src/steps/cluster-objects.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { applyInWaves, applyWithRetry } from '../../src/steps/server-side-apply.js'
 import { clusterWithPool } from '../check/support/healthy.js'
-import { stacked } from '../render/clusters.js'
+import { stacked } from '../render/support/clusters.js'
 
 const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'x', namespace: 'y' } }
 const apiError = (status: number) => new ApiError(status, 'x', 'x', 'x', 'x')

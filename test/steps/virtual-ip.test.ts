@@ -3,7 +3,7 @@ import type { FileSpec } from '../../src/model/managed-file.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { introduceBalancers, releaseVirtualIp } from '../../src/steps/virtual-ip.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
-import { fast, named, stacked } from '../render/clusters.js'
+import { fast, named, stacked } from '../render/support/clusters.js'
 
 const lb3 = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }
 const previousCluster = stacked()

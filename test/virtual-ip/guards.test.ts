@@ -4,7 +4,12 @@ import { problemError } from '../../src/model/problem.js'
 import type { Baseline } from '../../src/operate/change/baseline.js'
 import { runPlanGuards } from '../../src/operate/change/guards.js'
 import { clusterWithPacemaker } from '../check/support/healthy.js'
-import { buildBaseline, failingCheck, listProblemNames, planWith } from '../operate/baseline.js'
+import {
+  buildBaseline,
+  failingCheck,
+  listProblemNames,
+  planWith,
+} from '../operate/support/baseline.js'
 import { machine } from '../support/demo.js'
 
 const listRefusals = (

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
 import { proxyHealthParameters } from '../../src/virtual-ip/proxy-check.js'
-import { fast, stacked } from '../render/clusters.js'
+import { fast, stacked } from '../render/support/clusters.js'
 import { neverMs } from '../support/never.js'
 
 /** Runs the check that can move the virtual IP, with the real bash against a simulated proxy. */

@@ -4,7 +4,7 @@ import { loadCluster } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
 import type { BalancerKind, Cluster } from '../../src/model/cluster.js'
 import { getProblemTexts } from '../../src/model/codes.js'
-import { listProblemNames } from '../operate/baseline.js'
+import { listProblemNames } from '../operate/support/baseline.js'
 
 interface ClusterOptions {
   /** One letter for each balancer. */

@@ -10,7 +10,7 @@ import { readFileModes } from '../../../src/observe/cis/file-modes.js'
 import { observeCis } from '../../../src/observe/cis/observe.js'
 import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { partPath } from '../../../src/render/part.js'
-import { cli } from '../../cli/terminal.js'
+import { cli } from '../../cli/support/terminal.js'
 import { demo } from '../../support/demo.js'
 
 const hardened = { ...demo, security: { profile: 'hardened' } }

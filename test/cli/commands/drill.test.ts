@@ -6,8 +6,8 @@ import { type DrillSelection, planDrill } from '../../../src/drill/plan-drill.js
 import { predictFault } from '../../../src/drill/predict.js'
 import type { DrillHead } from '../../../src/drill/record.js'
 import { problem, problemError } from '../../../src/model/problem.js'
-import { sampleReport } from '../../drill/report/sample.js'
-import { cli } from '../terminal.js'
+import { sampleReport } from '../../drill/report/support/sample.js'
+import { cli } from '../support/terminal.js'
 
 type DrillResult = Awaited<ReturnType<Operations['drill']>>
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { querySetAside } from '../../../src/operate/commands/status.js'
 import { demo } from '../../support/demo.js'
-import { sampleChecks, sampleObserved } from '../sample.js'
-import { cli } from '../terminal.js'
+import { sampleChecks, sampleObserved } from '../support/sample.js'
+import { cli } from '../support/terminal.js'
 
 const buildStatus = (overrides = {}) => ({
   cluster: demo,

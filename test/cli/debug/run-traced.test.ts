@@ -25,7 +25,7 @@ import { KubernetesClient } from '../../../src/client/kubernetes.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { loopbackDial } from '../../client/support/dial.js'
 import { neverMs } from '../../support/never.js'
-import { cli, recorder } from '../terminal.js'
+import { cli, recorder } from '../support/terminal.js'
 
 const secret = 'planted0secret'
 let stateDirectory: string

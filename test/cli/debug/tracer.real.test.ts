@@ -8,7 +8,7 @@ import { guestScript } from '../../../src/machine/guest-script.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { SshMachine } from '../../../src/machine/ssh.js'
 import { packageProgram } from '../../../src/package.js'
-import { noSshd, type Sshd, startSshd } from '../../machine/sshd.js'
+import { noSshd, type Sshd, startSshd } from '../../machine/support/sshd.js'
 
 const secret = 'planted0secret'
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { renderApplySummary } from '../../../src/cli/draw/summary.js'
 import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { createPalette, displayWidth } from '../../../src/cli/style.js'
-import { sampleResult } from '../sample.js'
+import { sampleResult } from '../support/sample.js'
 
 const renderSummary = (changes: { step: string; reason: string }[], columns = 80): string[] =>
   renderApplySummary({ ...sampleResult, changed: changes.length, changes }, undefined, {

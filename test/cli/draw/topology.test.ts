@@ -6,7 +6,7 @@ import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Cluster, Role } from '../../../src/model/cluster.js'
 import { demo } from '../../support/demo.js'
-import { sampleObserved } from '../sample.js'
+import { sampleObserved } from '../support/sample.js'
 
 const style = (columns = 80) => ({
   glyphs: selectGlyphs({}),

@@ -3,7 +3,7 @@ import { renderUpdatePlan, renderUpdateResult } from '../../../src/cli/draw/upda
 import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { createPalette } from '../../../src/cli/style.js'
 import type { Plan } from '../../../src/model/plan.js'
-import { sampleChecks } from '../sample.js'
+import { sampleChecks } from '../support/sample.js'
 
 const style = { glyphs: selectGlyphs({}), palette: createPalette(false), columns: 80 }
 

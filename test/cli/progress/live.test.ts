@@ -10,7 +10,7 @@ import {
 } from '../../../src/cli/progress/state.js'
 import { createPalette, displayWidth } from '../../../src/cli/style.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
-import { emulateScreen, recorder } from '../terminal.js'
+import { emulateScreen, recorder } from '../support/terminal.js'
 
 const style = { glyphs: selectGlyphs({}), palette: createPalette(false) }
 const startMs = Date.parse('2026-01-02T03:04:05Z')

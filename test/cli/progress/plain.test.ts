@@ -3,7 +3,7 @@ import { selectGlyphs } from '../../../src/cli/glyphs.js'
 import { startPlainProgress } from '../../../src/cli/progress/plain.js'
 import { createPalette } from '../../../src/cli/style.js'
 import type { EventBody } from '../../../src/model/event.js'
-import { recorder } from '../terminal.js'
+import { recorder } from '../support/terminal.js'
 
 const startMs = Date.parse('2026-01-02T03:04:05Z')
 

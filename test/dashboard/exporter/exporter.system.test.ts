@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { renderMetrics } from '../../../src/dashboard/exporter/exporter.js'
-import { freshMs, sampleSnapshot } from '../sample.js'
+import { freshMs, sampleSnapshot } from '../support/sample.js'
 
 describe('the metrics', () => {
   const sample = sampleSnapshot(0)

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { renderMetrics, serveExporter } from '../../../src/dashboard/exporter/exporter.js'
 import type { Snapshot } from '../../../src/model/snapshot.js'
 import { takeLock } from '../../../src/run/lock.js'
-import { createScratchDirectory, freshMs, query, sampleSnapshot } from '../sample.js'
+import { createScratchDirectory, freshMs, query, sampleSnapshot } from '../support/sample.js'
 
 const parseSeries = (text: string): string[] =>
   text

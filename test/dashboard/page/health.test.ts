@@ -3,7 +3,7 @@ import { summarizeHealth } from '../../../src/dashboard/page/health.js'
 import { splitHint } from '../../../src/dashboard/page/hint.js'
 import { buildClusterDrawing } from '../../../src/dashboard/page/tiles.js'
 import type { Snapshot } from '../../../src/model/snapshot.js'
-import { sampleSnapshot } from './views.js'
+import { sampleSnapshot } from './support/views.js'
 
 const buildSnapshot = (change: (snapshot: Snapshot) => unknown): Snapshot => {
   const snapshot = sampleSnapshot()

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { serveDashboard } from '../../../src/dashboard/server/serve.js'
 import type { View } from '../../../src/model/view.js'
 import { packageFile } from '../../../src/package.js'
-import { listDrawnMachines, openPage, startBrowser } from './browser.js'
-import { sampleDrill, sampleImpact, sampleReports, sampleSnapshot } from './views.js'
+import { listDrawnMachines, openPage, startBrowser } from './support/browser.js'
+import { sampleDrill, sampleImpact, sampleReports, sampleSnapshot } from './support/views.js'
 
 let browser: Browser
 

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { pause } from '../../../src/base/clock.js'
 import { serveDashboard } from '../../../src/dashboard/server/serve.js'
-import { createScratchDirectory, query, sampleSnapshot } from '../sample.js'
+import { createScratchDirectory, query, sampleSnapshot } from '../support/sample.js'
 
 const startDashboard = async () => {
   const directory = createScratchDirectory()

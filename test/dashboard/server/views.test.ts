@@ -7,8 +7,8 @@ import { renderJsonReport } from '../../../src/drill/report/json.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
 import { problem } from '../../../src/model/problem.js'
 import { takeLock } from '../../../src/run/lock.js'
-import { sampleReport } from '../../drill/report/sample.js'
-import { createScratchDirectory, sampleSnapshot } from '../sample.js'
+import { sampleReport } from '../../drill/report/support/sample.js'
+import { createScratchDirectory, sampleSnapshot } from '../support/sample.js'
 
 const at = '2026-12-26T10:00:00.000Z'
 

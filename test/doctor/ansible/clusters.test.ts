@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { limits } from '../../../src/doctor/limits.js'
-import { doctor, runDoctorAsJson, useFileDirectories } from '../run-doctor.js'
-import { sample } from '../samples.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from '../support/run-doctor.js'
+import { sample } from '../support/samples.js'
 import {
   checkPath,
   diagnoseRepository,
@@ -15,7 +15,7 @@ import {
   listFindings,
   listUnexamined,
   repository,
-} from './repository.js'
+} from './support/repository.js'
 
 const createDirectory = useFileDirectories()
 const without = (host) => inventory.replace(new RegExp(`${host} .*\n`), '')

@@ -6,9 +6,9 @@ import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { readAnsible } from '../../../src/doctor/ansible/clusters.js'
-import { useFileDirectories } from '../run-doctor.js'
-import { sample } from '../samples.js'
-import { repository, toFiles, toTexts } from './repository.js'
+import { useFileDirectories } from '../support/run-doctor.js'
+import { sample } from '../support/samples.js'
+import { repository, toFiles, toTexts } from './support/repository.js'
 
 const createDirectory = useFileDirectories()
 

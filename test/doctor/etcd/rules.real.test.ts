@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { etcdBinary, freePort } from '../../client/support/etcd-cluster.js'
 import { killChildProcess } from '../../support/kill-child.js'
-import { diagnose } from '../samples.js'
+import { diagnose } from '../support/samples.js'
 
 const binary = etcdBinary()
 type Flags = Record<string, string | undefined>

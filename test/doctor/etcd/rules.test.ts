@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { diagnose, sample, summarizeDiagnosis } from '../samples.js'
+import { diagnose, sample, summarizeDiagnosis } from '../support/samples.js'
 
 const unit = (...edits) => sample('etcd/etcd.service', ...edits)
 const variables = (...edits) => sample('etcd/etcd.conf', ...edits)

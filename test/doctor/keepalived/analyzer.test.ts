@@ -17,7 +17,7 @@ import {
   listKeepalivedFindings,
   requestScript,
   validKeepalivedParts,
-} from './configs.js'
+} from './support/configs.js'
 
 const sharedConfig = readFileSync(
   new URL('../../fixtures/doctor/keepalived/keepalived.conf', import.meta.url),

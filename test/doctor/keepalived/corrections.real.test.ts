@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { findRealBinaries } from '../../support/real/binaries.js'
 import { hasBinaryInRoot, mayUnshare, runInSandbox } from '../../support/real/inside.js'
-import { anonymousAuthDisabled, listFileFindings, virtualServer } from '../anonymous-files.js'
+import {
+  anonymousAuthDisabled,
+  listFileFindings,
+  virtualServer,
+} from '../support/anonymous-files.js'
 import {
   buildConfigPair,
   cases,
@@ -12,7 +16,7 @@ import {
   processScript,
   requestScript,
   validKeepalivedParts,
-} from './configs.js'
+} from './support/configs.js'
 
 const { root } = await findRealBinaries()
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { TestCa } from '../../client/support/certificates.js'
-import { diagnose, sample, summarizeDiagnosis } from '../samples.js'
+import { diagnose, sample, summarizeDiagnosis } from '../support/samples.js'
 
 const sampleBuilder =
   (name: string) =>

@@ -4,7 +4,7 @@ import { discoverEndpoint } from '../../../src/discover/endpoint.js'
 import { diagnoseDiscovery } from '../../../src/doctor/diagnose.js'
 import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestCa } from '../../client/support/certificates.js'
-import { manifestFile } from '../../observe/manifest-file.js'
+import { manifestFile } from '../../observe/support/manifest-file.js'
 import {
   encryption,
   healthyDiscovery,
@@ -12,7 +12,7 @@ import {
   issueServingCertificate,
   kubeconfig,
   kubeletConf,
-} from './discoveries.js'
+} from './support/discoveries.js'
 
 const getHost = (discovery, name) => discovery.hosts.find((host) => host.name === name)
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { rules } from '../../../src/doctor/analyzers.js'
-import { diagnose, sample, summarizeDiagnosis } from '../samples.js'
+import { diagnose, sample, summarizeDiagnosis } from '../support/samples.js'
 
 type Edits = (string | RegExp)[]
 const cib = (...edits: Edits) => sample('pacemaker/cib.xml', ...edits)

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { keepalivedConf, validKeepalivedParts } from '../keepalived/configs.js'
-import { doctor, runDoctorAsJson, useFileDirectories } from '../run-doctor.js'
-import { sample } from '../samples.js'
+import { keepalivedConf, validKeepalivedParts } from '../keepalived/support/configs.js'
+import { doctor, runDoctorAsJson, useFileDirectories } from '../support/run-doctor.js'
+import { sample } from '../support/samples.js'
 
 const createDirectory = useFileDirectories()
 const editSample = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text

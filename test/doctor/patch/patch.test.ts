@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { doctor, useFileDirectories } from '../run-doctor.js'
-import { sample } from '../samples.js'
+import { doctor, useFileDirectories } from '../support/run-doctor.js'
+import { sample } from '../support/samples.js'
 
 const createDirectory = useFileDirectories()
 const editSample = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { splitWords } from '../../../src/doctor/haproxy/tokens.js'
 import { tokenizeNginx } from '../../../src/doctor/nginx/tokens.js'
-import { cases, diagnose, listProxyFindings, summarizeProxyFindings } from './cases.js'
+import { cases, diagnose, listProxyFindings, summarizeProxyFindings } from './support/cases.js'
 
 const settings = { seed: 20_240_613, numRuns: 400 }
 const texts = cases.map(({ text }) => text)

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { withCorrections } from '../../../bench/consequences/corrected.js'
-import { cases, listProxyFindings } from './cases.js'
+import { cases, listProxyFindings } from './support/cases.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-proxies-'))
 afterAll(() => rmSync(directory, { recursive: true }))

@@ -8,7 +8,7 @@ import {
   listProxyFindings,
   summarizeProxyFindings,
   validProxyConfigs,
-} from './cases.js'
+} from './support/cases.js'
 
 it.each(cases)('$program: $name', ({ text, expected }) => {
   expect(summarizeProxyFindings(listProxyFindings(text))).toBe(expected)

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { runProcess } from '../../../src/machine/process.js'
-import { createDiskImage, dir, useFaultDirectory } from './etcd-disk-fixture.js'
+import { createDiskImage, dir, useFaultDirectory } from './support/etcd-disk-fixture.js'
 
 useFaultDirectory()
 

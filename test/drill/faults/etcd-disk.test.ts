@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { createDiskImage, dir, useFaultDirectory } from './etcd-disk-fixture.js'
+import { createDiskImage, dir, useFaultDirectory } from './support/etcd-disk-fixture.js'
 
 useFaultDirectory()
 

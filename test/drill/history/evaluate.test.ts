@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import { propertyIds } from '../../../src/drill/history/types.js'
-import { simulate } from './simulate.js'
+import { simulate } from './support/simulate.js'
 
 const findViolations = (history: Parameters<typeof evaluateHistory>[0]) =>
   evaluateHistory(history).properties.filter((property) => property.verdict === 'violated')

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import { neverMs } from '../../support/never.js'
-import { simulate } from './simulate.js'
+import { simulate } from './support/simulate.js'
 
 it.each([
   ['with revisions and three watchers', true],

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { evaluateHistory } from '../../../src/drill/history/evaluate.js'
 import type { Verdict } from '../../../src/drill/history/types.js'
-import { mutations } from './mutations.js'
-import { createMulberry32, simulate } from './simulate.js'
+import { mutations } from './support/mutations.js'
+import { createMulberry32, simulate } from './support/simulate.js'
 
 const maxSeeds = 120
 /** How many histories each mutation is applied to. Some mutations do not fit every history. */

@@ -20,7 +20,7 @@ import {
   readRun,
   recordFault,
 } from '../../../src/drill/history/index.js'
-import { simulate } from './simulate.js'
+import { simulate } from './support/simulate.js'
 
 let directory: string
 

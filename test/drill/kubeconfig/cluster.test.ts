@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { buildApiServerLease, buildApiState, toCluster } from './api-state.js'
+import { buildApiServerLease, buildApiState, toCluster } from './support/api-state.js'
 
 it('finds control planes and etcd members by any evidence', () => {
   const state = buildApiState('cp-1 unlabelled member gpu')

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { evaluateApiHealth } from '../../../src/drill/kubeconfig/health.js'
-import { buildApiServerLease, buildApiState, buildLease, toCluster } from './api-state.js'
+import { buildApiServerLease, buildApiState, buildLease, toCluster } from './support/api-state.js'
 
 const etcdPod = {
   metadata: { name: 'etcd-cp-1', namespace: 'kube-system' },

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { renderJunitReport } from '../../../src/drill/report/junit.js'
-import { buildHostileReport, injectionPayload } from './hostile-report.js'
+import { buildHostileReport, injectionPayload } from './support/hostile-report.js'
 
 describe('JUnit', () => {
   it('is accepted by another parser', ({ skip }) => {

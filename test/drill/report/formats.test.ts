@@ -4,9 +4,13 @@ import { renderHtmlReport } from '../../../src/drill/report/html.js'
 import { parseReport, renderJsonReport } from '../../../src/drill/report/json.js'
 import { renderJunitReport } from '../../../src/drill/report/junit.js'
 import { renderMarkdownReport } from '../../../src/drill/report/markdown.js'
-import { buildHostileReport, injectionPayload, smallReportFaultIds } from './hostile-report.js'
-import { sampleReport } from './sample.js'
-import { findDescendants, readXml } from './xml.js'
+import {
+  buildHostileReport,
+  injectionPayload,
+  smallReportFaultIds,
+} from './support/hostile-report.js'
+import { sampleReport } from './support/sample.js'
+import { findDescendants, readXml } from './support/xml.js'
 
 const buildSmallReport = (): DrillReport =>
   sampleReport({ change: (plans) => plans.filter((plan) => smallReportFaultIds.includes(plan.id)) })

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { renderHtmlReport } from '../../../src/drill/report/html.js'
-import { Chromium, findChromium } from './chromium.js'
-import { sampleReport } from './sample.js'
+import { Chromium, findChromium } from './support/chromium.js'
+import { sampleReport } from './support/sample.js'
 
 const path = findChromium()
 

@@ -12,7 +12,7 @@ import {
   evaluateFault,
   getDrillExitStatus,
 } from '../../../src/drill/report/verdict.js'
-import { sampleReport } from './sample.js'
+import { sampleReport } from './support/sample.js'
 
 const report = sampleReport()
 

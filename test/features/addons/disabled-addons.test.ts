@@ -4,7 +4,7 @@ import { getDesiredBundleSpec } from '../../../src/bundle/bundle-spec.js'
 import { keepDisabledAddons } from '../../../src/features/addons/operate/disabled-addons.js'
 import { writeApplied, writeIntended } from '../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
-import { buildChangeRecord, newStateForEachTest } from '../../operate/state-root.js'
+import { buildChangeRecord, newStateForEachTest } from '../../operate/support/state-root.js'
 import { demo } from '../../support/demo.js'
 
 newStateForEachTest()

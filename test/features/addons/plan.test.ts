@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { addonStage } from '../../../src/features/addons/plan.js'
 import { expandStages } from '../../../src/plan/expand.js'
-import { bootstrap } from '../../plan/bootstrap.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
 import { demo } from '../../support/demo.js'
 
 describe('the steps of add-ons', () => {

@@ -22,7 +22,7 @@ import {
 } from '../../../src/features/encryption/render.js'
 import { encryptsSecrets } from '../../../src/features/hardening/model.js'
 import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
-import { stacked } from '../../render/clusters.js'
+import { stacked } from '../../render/support/clusters.js'
 import { fakeFleet } from '../../support/fake-machine.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))

@@ -8,7 +8,7 @@ const decide = (subject, situations) =>
     execFileSync(
       'perl',
       [
-        packageFile('test/features/fast-failover/run-rules.pl'),
+        packageFile('test/features/fast-failover/support/run-rules.pl'),
         packageFile('guest/services/fast-failover-rules.pl'),
         subject,
       ],

@@ -3,7 +3,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { findBundle } from '../../../src/bundle/ready.js'
 import { isReady } from '../../../src/client/kubernetes-object.js'
 import { defaults } from '../../../src/config/defaults.js'
-import { dropProbes, getNodeAddress, renewLease, startLocalService } from './local-service.js'
+import {
+  dropProbes,
+  getNodeAddress,
+  renewLease,
+  startLocalService,
+} from './support/local-service.js'
 
 const bundle = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
 const namespace = 'default'

@@ -21,7 +21,7 @@ import { partsDir } from '../../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { loopbackDial } from '../../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { stacked } from '../../render/clusters.js'
+import { stacked } from '../../render/support/clusters.js'
 
 const container = { name: 'c', image: 'none.invalid/none' }
 const withContainer = (overrides) => ({ containers: [{ ...container, ...overrides }] })

@@ -5,7 +5,7 @@ import { parse } from 'yaml'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { type MetricsConfigRequest, metricsConfig } from '../../../src/features/metrics/operate.js'
 import { problemCodes } from '../../../src/model/problem-codes.js'
-import { newStateForEachTest, root } from '../../operate/state-root.js'
+import { newStateForEachTest, root } from '../../operate/support/state-root.js'
 
 newStateForEachTest()
 

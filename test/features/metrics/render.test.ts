@@ -7,7 +7,7 @@ import { listRequiredPorts } from '../../../src/preflight/ports.js'
 import { renderEtcdConfig } from '../../../src/render/etcd.js'
 import { renderExtraPortsVariable } from '../../../src/render/firewall-ports.js'
 import { machineFiles } from '../../../src/render/machine-files.js'
-import { colocated, externalEtcd, fast, named, stacked } from '../../render/clusters.js'
+import { colocated, externalEtcd, fast, named, stacked } from '../../render/support/clusters.js'
 
 const metricsEnabled = { metrics: { enabled: true } }
 

@@ -9,8 +9,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { metricsFiles } from '../../../src/features/metrics/render/services.js'
 import { guestFile, packageFile } from '../../../src/package.js'
 import { haproxyMetricsSocket, renderHaproxy } from '../../../src/render/haproxy.js'
-import { fast, named, stacked } from '../../render/clusters.js'
-import { apiServerTls } from '../../render/other-control-planes.js'
+import { fast, named, stacked } from '../../render/support/clusters.js'
+import { apiServerTls } from '../../render/support/other-control-planes.js'
 
 const waitOptions = { timeout: 60_000 }
 

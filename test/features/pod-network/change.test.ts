@@ -12,10 +12,10 @@ import { expandStages } from '../../../src/plan/expand.js'
 import { planRollout } from '../../../src/plan/rollout.js'
 import { networkFiles } from '../../../src/render/routes.js'
 import { adoptedStamp } from '../../../src/steps/stamp.js'
-import { fakeWorld } from '../../operate/fake-world.js'
-import { buildChangeRecord } from '../../operate/state-root.js'
-import { bootstrap } from '../../plan/bootstrap.js'
-import { stacked } from '../../render/clusters.js'
+import { fakeWorld } from '../../operate/support/fake-world.js'
+import { buildChangeRecord } from '../../operate/support/state-root.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
+import { stacked } from '../../render/support/clusters.js'
 
 const routed = stacked()
 const withNetwork = (network) => ({ ...routed, network: { ...routed.network, ...network } })

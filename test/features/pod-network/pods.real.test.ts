@@ -4,7 +4,7 @@ import { listUserObjects } from '../../../src/features/pod-network/steps/workloa
 import { declareNodes } from '../../../src/steps/nodes.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { stacked } from '../../render/clusters.js'
+import { stacked } from '../../render/support/clusters.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 const namespace = 'kube-system'

@@ -10,9 +10,9 @@ import { expandStages } from '../../../src/plan/expand.js'
 import { planRollout, withRunningNodes } from '../../../src/plan/rollout.js'
 import { networkSettingsPath, networkUnit, podRoutesPath } from '../../../src/render/routes.js'
 import { configureMachine } from '../../../src/steps/machines.js'
-import { fakeWorld } from '../../operate/fake-world.js'
-import { buildChangeRecord, newStateForEachTest } from '../../operate/state-root.js'
-import { bootstrap } from '../../plan/bootstrap.js'
+import { fakeWorld } from '../../operate/support/fake-world.js'
+import { buildChangeRecord, newStateForEachTest } from '../../operate/support/state-root.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
 import { demo } from '../../support/demo.js'
 
 newStateForEachTest()

@@ -18,10 +18,10 @@ import { machineFiles } from '../../../src/render/machine-files.js'
 import { networkScriptPath } from '../../../src/render/routes.js'
 import { uploadDir } from '../../../src/steps/binaries.js'
 import { adoptedStamp } from '../../../src/steps/stamp.js'
-import { recordServing } from '../../operate/fake-hosts.js'
-import { newStateForEachTest, root } from '../../operate/state-root.js'
+import { recordServing } from '../../operate/support/fake-hosts.js'
+import { newStateForEachTest, root } from '../../operate/support/state-root.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { adopted, released } from './clusters.js'
+import { adopted, released } from './support/clusters.js'
 
 newStateForEachTest()
 

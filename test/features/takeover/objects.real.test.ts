@@ -10,7 +10,7 @@ import { readyPodsWork } from '../../../src/features/takeover/steps/ready-pods.j
 import { declareObjects } from '../../../src/steps/cluster-objects.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
-import { adopted } from './clusters.js'
+import { adopted } from './support/clusters.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 

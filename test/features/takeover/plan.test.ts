@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { takeoverStage } from '../../../src/features/takeover/plan.js'
 import { expandStages, type Slot } from '../../../src/plan/expand.js'
 import { planRollout } from '../../../src/plan/rollout.js'
-import { bootstrap } from '../../plan/bootstrap.js'
-import { adopted } from './clusters.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
+import { adopted } from './support/clusters.js'
 
 const names = adopted.machines.map(({ name }) => name)
 const noNeeds = { machines: [], releasesPort: false }

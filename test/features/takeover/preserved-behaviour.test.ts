@@ -9,9 +9,9 @@ import { clusterObjects } from '../../../src/render/addons.js'
 import { machineFiles } from '../../../src/render/machine-files.js'
 import { readEvictionThreshold } from '../../../src/steps/eviction-threshold.js'
 import { declareNodes } from '../../../src/steps/nodes.js'
-import { bootstrap } from '../../plan/bootstrap.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
 import { FakeMachine } from '../../support/fake-machine.js'
-import { adopted, keep, released } from './clusters.js'
+import { adopted, keep, released } from './support/clusters.js'
 
 const renderWorkerFiles = (cluster): string =>
   machineFiles(cluster, getMachineByName(cluster.machines, 'w-1'), getTiming(cluster), {

@@ -8,10 +8,10 @@ import {
   failingCheck,
   listProblemNames,
   passingCheck,
-} from '../../operate/baseline.js'
-import { buildChangeRecord } from '../../operate/state-root.js'
+} from '../../operate/support/baseline.js'
+import { buildChangeRecord } from '../../operate/support/state-root.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { adopted, keep, released } from './clusters.js'
+import { adopted, keep, released } from './support/clusters.js'
 
 const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
 

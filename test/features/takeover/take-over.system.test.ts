@@ -17,9 +17,13 @@ import { getProblemTexts } from '../../../src/model/codes.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { readCertificate } from '../../../src/pki/cas.js'
 import { startRun } from '../../../src/run/journal.js'
-import { buildKubeadmPkiFiles, foreignCaKinds, generateOpensslCa } from '../../pki/foreign.js'
+import {
+  buildKubeadmPkiFiles,
+  foreignCaKinds,
+  generateOpensslCa,
+} from '../../pki/support/foreign.js'
 import { FakeMachine } from '../../support/fake-machine.js'
-import { kubeadmCluster } from './adopt/kubeadm-cluster.js'
+import { kubeadmCluster } from './adopt/support/kubeadm-cluster.js'
 
 let root = ''
 const workPath = (...names: string[]): string => join(root, 'here', ...names)

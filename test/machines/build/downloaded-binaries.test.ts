@@ -6,8 +6,8 @@ import { ensureBundle, prepareBundle } from '../../../src/bundle/ensure.js'
 import { readPins } from '../../../src/bundle/pins.js'
 import { rootfsLabel } from '../../../src/bundle/rootfs.js'
 import { defaults } from '../../../src/config/defaults.js'
-import { buildReleaseMirror } from '../../bundle/mirror.js'
-import { startReleaseServer } from '../../bundle/release-server.js'
+import { buildReleaseMirror } from '../../bundle/support/mirror.js'
+import { startReleaseServer } from '../../bundle/support/release-server.js'
 
 const bundleOptions = {
   kubernetesVersion: defaults.kubernetesVersion,

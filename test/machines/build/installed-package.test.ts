@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { packageFile } from '../../../src/package.js'
-import { installations, run } from '../../package/installations.js'
+import { installations, run } from '../../package/support/installations.js'
 import { clusters } from '../../support/lab/clusters.js'
 import { findLabLeftovers } from '../../support/lab/traces.js'
 

@@ -6,7 +6,7 @@ import { knownVersions } from '../../../src/config/versions.js'
 import { grafanaDashboard } from '../../../src/features/metrics/monitoring/grafana.js'
 import { openLab } from '../../../src/lab/lab.js'
 import { labPaths } from '../../../src/lab/paths.js'
-import { startMonitoring } from '../../features/metrics/monitoring/stack.js'
+import { startMonitoring } from '../../features/metrics/monitoring/support/stack.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 
 // The stage old-bundle has built the earlier version.

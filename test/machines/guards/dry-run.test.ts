@@ -6,7 +6,7 @@ import { problemCodes } from '../../../src/model/problem-codes.js'
 import { findRunningTarget } from '../../../src/operate/access/find-target.js'
 import { getLockPath } from '../../../src/operate/state/state.js'
 import { takeLock } from '../../../src/run/lock.js'
-import { createTestImage } from '../../image/images.js'
+import { createTestImage } from '../../image/support/images.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 import { type DryRunCases, dryRunCases } from '../../support/lab/dry-run-cases.js'
 import {

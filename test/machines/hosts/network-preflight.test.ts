@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { afterEach, beforeAll, expect, it } from 'vitest'
-import { pasteFields } from '../../preflight/network/paste.js'
+import { pasteFields } from '../../preflight/network/support/paste.js'
 import { openBareHosts } from '../../support/hosts/bare-hosts.js'
 import {
   plugPublicInterface,

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Lab, openLab } from '../../../src/lab/lab.js'
 import { buildNsenterPrefix } from '../../../src/lab/network.js'
 import { SshMachine } from '../../../src/machine/ssh.js'
-import { catchProblemError, machineContract } from '../../machine/contract.js'
+import { catchProblemError, machineContract } from '../../machine/support/contract.js'
 import { labImage, labState, machinesOnly } from '../../support/lab/lab-state.js'
 
 const cluster = machinesOnly('t-contract', 1)

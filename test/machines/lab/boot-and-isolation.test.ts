@@ -13,7 +13,7 @@ import { removeLab } from '../../../src/lab/remove.js'
 import { runProcess } from '../../../src/machine/process.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import type { ProblemError } from '../../../src/model/problem.js'
-import { catchProblemError } from '../../machine/contract.js'
+import { catchProblemError } from '../../machine/support/contract.js'
 import { labImage, labState, machinesOnly } from '../../support/lab/lab-state.js'
 import {
   findLabLeftovers,

@@ -4,7 +4,7 @@ import { beforeAll, expect, it } from 'vitest'
 import { loadClusterFile } from '../../../src/config/load.js'
 import { openLab } from '../../../src/lab/lab.js'
 import { pauseImage } from '../../../src/render/containerd.js'
-import { login, privateRegistry, registryConfig } from '../../image/private-registry.js'
+import { login, privateRegistry, registryConfig } from '../../image/support/private-registry.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 
 const name = 't-smoke'

@@ -19,7 +19,7 @@ import {
 import { findTarget } from '../../../src/operate/access/find-target.js'
 import { writeApplied } from '../../../src/operate/state/applied.js'
 import { getDrillsDir, getStateDir } from '../../../src/operate/state/state.js'
-import { buildChangeRecord } from '../state-root.js'
+import { buildChangeRecord } from '../support/state-root.js'
 
 let root = ''
 

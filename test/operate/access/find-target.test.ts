@@ -8,8 +8,8 @@ import { prepareReplace } from '../../../src/operate/commands/edit-machines.js'
 import { rotateCAs } from '../../../src/operate/commands/rotate-ca.js'
 import { writeApplied, writeIntended } from '../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
-import { captureProblems, changeOptions, fakeHosts, withoutFacts } from '../fake-hosts.js'
-import { buildChangeRecord, newStateForEachTest } from '../state-root.js'
+import { captureProblems, changeOptions, fakeHosts, withoutFacts } from '../support/fake-hosts.js'
+import { buildChangeRecord, newStateForEachTest } from '../support/state-root.js'
 
 newStateForEachTest()
 

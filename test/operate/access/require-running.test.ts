@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../../src/config/init.js'
 import { createTarget } from '../../../src/operate/access/cluster-target.js'
 import { requireRunning } from '../../../src/operate/access/require-running.js'
-import { catchProblemError } from '../../machine/contract.js'
-import { newStateForEachTest, root } from '../state-root.js'
+import { catchProblemError } from '../../machine/support/contract.js'
+import { newStateForEachTest, root } from '../support/state-root.js'
 
 describe('a command for a lab that does not run', () => {
   newStateForEachTest()

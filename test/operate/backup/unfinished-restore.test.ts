@@ -27,8 +27,8 @@ import {
 } from '../../../src/steps/restore.js'
 import { demo } from '../../support/demo.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { listProblemNames } from '../baseline.js'
-import { buildChangeRecord } from '../state-root.js'
+import { listProblemNames } from '../support/baseline.js'
+import { buildChangeRecord } from '../support/state-root.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-unfinished-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))

@@ -17,7 +17,7 @@ import { findToleratedFailures } from '../../../src/operate/change/tolerated-fai
 import { SimulatedCluster } from '../../check/support/simulated-cluster.js'
 import { demo } from '../../support/demo.js'
 import { neverMs } from '../../support/never.js'
-import { buildBaseline, planWith } from '../baseline.js'
+import { buildBaseline, planWith } from '../support/baseline.js'
 
 const endpoints = controlPlanes(demo).map(({ address }) => `https://${address}:2379`)
 

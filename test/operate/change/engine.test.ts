@@ -10,8 +10,8 @@ import { planTree, runTree } from '../../../src/operate/change/engine.js'
 import { recordApplied } from '../../../src/operate/state/applied.js'
 import { expandStages } from '../../../src/plan/expand.js'
 import { stepWork } from '../../../src/steps/work.js'
-import { bootstrap } from '../../plan/bootstrap.js'
-import { fakeWorld } from '../fake-world.js'
+import { bootstrap } from '../../plan/support/bootstrap.js'
+import { fakeWorld } from '../support/fake-world.js'
 
 const buildTestCluster = (
   controlPlanes: number,

@@ -8,7 +8,7 @@ import { createFailFastFleet } from '../../../src/operate/change/fail-fast.js'
 import { SimulatedCluster } from '../../check/support/simulated-cluster.js'
 import { demo } from '../../support/demo.js'
 import { FakeMachine } from '../../support/fake-machine.js'
-import { buildBaseline, failingCheck, passingCheck } from '../baseline.js'
+import { buildBaseline, failingCheck, passingCheck } from '../support/baseline.js'
 
 const login = { address: '10.99.0.23', user: 'root', port: 22, said: 'no' }
 

@@ -19,9 +19,9 @@ import {
   listProblemNames,
   passingCheck,
   planWith,
-} from '../baseline.js'
-import { recordServing } from '../fake-hosts.js'
-import { buildChangeRecord, newStateForEachTest, root } from '../state-root.js'
+} from '../support/baseline.js'
+import { recordServing } from '../support/fake-hosts.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../support/state-root.js'
 
 const apply: Intent = { kind: 'apply', file: 'demo.yaml', version: 'newer' }
 

@@ -12,7 +12,7 @@ import { writeApplied, writeIntended } from '../../../src/operate/state/applied.
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { startRun } from '../../../src/run/journal.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { buildChangeRecord, newStateForEachTest, root } from '../state-root.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../support/state-root.js'
 
 newStateForEachTest()
 

@@ -7,8 +7,8 @@ import { createTarget } from '../../../src/operate/access/cluster-target.js'
 import { withHostsLock, withLocalLocks } from '../../../src/operate/change/locks.js'
 import { getJournalPath } from '../../../src/operate/state/state.js'
 import { startRun } from '../../../src/run/journal.js'
-import { changeOptions, fakeHosts } from '../fake-hosts.js'
-import { newStateForEachTest } from '../state-root.js'
+import { changeOptions, fakeHosts } from '../support/fake-hosts.js'
+import { newStateForEachTest } from '../support/state-root.js'
 
 newStateForEachTest()
 

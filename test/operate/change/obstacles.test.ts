@@ -5,7 +5,7 @@ import {
   readUnmanagedNodes,
 } from '../../../src/operate/change/obstacles/nodes.js'
 import { demo } from '../../support/demo.js'
-import { buildBaseline, planWith } from '../baseline.js'
+import { buildBaseline, planWith } from '../support/baseline.js'
 
 const updates = (of: string) => ({ differences: [{ of, action: 'update', lines: [] }] })
 

@@ -20,7 +20,7 @@ import { exportCAs } from '../../../src/pki/cas.js'
 import { takeLock } from '../../../src/run/lock.js'
 import { buildLockOwner } from '../../../src/run/lock-owner.js'
 import { dryRunCases } from '../../support/lab/dry-run-cases.js'
-import { listProblemNames, planWith } from '../baseline.js'
+import { listProblemNames, planWith } from '../support/baseline.js'
 import {
   captureDryRunPlan,
   captureProblems,
@@ -28,8 +28,8 @@ import {
   fakeHosts,
   ownedBy,
   recordServing,
-} from '../fake-hosts.js'
-import { buildChangeRecord, newStateForEachTest, root } from '../state-root.js'
+} from '../support/fake-hosts.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../support/state-root.js'
 
 newStateForEachTest()
 

@@ -7,7 +7,7 @@ import { planTree, runTree } from '../../../src/operate/change/engine.js'
 import { blockUnplannedSteps } from '../../../src/operate/change/unplanned-steps.js'
 import { mayRun, withConsequences } from '../../../src/plan/consequences.js'
 import { planSteps, runSteps } from '../../../src/run/runner.js'
-import { fakeWorld } from '../fake-world.js'
+import { fakeWorld } from '../support/fake-world.js'
 
 /**
  * Steps that each depend on some earlier ones. A step that runs can make later ones necessary, and

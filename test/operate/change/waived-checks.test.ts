@@ -5,7 +5,7 @@ import { expandStages } from '../../../src/plan/expand.js'
 import { rebootStages } from '../../../src/plan/reboot-phases.js'
 import { planRollout } from '../../../src/plan/rollout.js'
 import { demo } from '../../support/demo.js'
-import { failingCheck } from '../baseline.js'
+import { failingCheck } from '../support/baseline.js'
 
 /** The gate of each machine, in the order in which the machines restart. */
 const planGates = (checks: CheckResult[], { holders = ['lb-1'], ...state } = {}) => {

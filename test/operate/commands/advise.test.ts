@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { advise } from '../../../src/operate/commands/advise.js'
 import { getDrillsDir } from '../../../src/operate/state/state.js'
-import { cli } from '../../cli/terminal.js'
-import { sampleReport } from '../../drill/report/sample.js'
+import { cli } from '../../cli/support/terminal.js'
+import { sampleReport } from '../../drill/report/support/sample.js'
 
 let root = ''
 

@@ -5,7 +5,7 @@ import { defaultCluster, renderInitialClusterFile } from '../../../src/config/in
 import { parseVersion } from '../../../src/config/versions.js'
 import { ssh } from '../../../src/operate/commands/kubectl.js'
 import { resolveKubectl } from '../../../src/operate/reconcile/install/prepare-bundle.js'
-import { newStateForEachTest, root } from '../state-root.js'
+import { newStateForEachTest, root } from '../support/state-root.js'
 
 newStateForEachTest()
 

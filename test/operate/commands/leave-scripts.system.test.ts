@@ -19,7 +19,7 @@ import { listInstalledBinaryPaths } from '../../../src/bundle/pins.js'
 import { guestScript } from '../../../src/machine/guest-script.js'
 import { packageScript } from '../../../src/machine/package-script.js'
 import { renderClusterRemovalScript } from '../../../src/operate/reconcile/machines/remove-cluster.js'
-import { mayMount } from '../../machine/may-mount.js'
+import { mayMount } from '../../machine/support/may-mount.js'
 
 const parameters = { programs: listInstalledBinaryPaths().join(' ') }
 

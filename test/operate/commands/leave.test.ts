@@ -7,7 +7,7 @@ import { leave, planLeave } from '../../../src/operate/index.js'
 import { writeApplied, writeIntended } from '../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { startRun } from '../../../src/run/journal.js'
-import { newStateForEachTest, root } from '../state-root.js'
+import { newStateForEachTest, root } from '../support/state-root.js'
 
 newStateForEachTest()
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { listRequiredChecks } from '../../../src/check/registry.js'
 import { listChecksExceptVersions } from '../../../src/operate/change/check-steps.js'
-import { stacked } from '../../render/clusters.js'
+import { stacked } from '../../render/support/clusters.js'
 
 it('a reboot does not fail because the file already contains another version', () => {
   const checks = listRequiredChecks(stacked())

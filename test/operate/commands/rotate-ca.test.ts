@@ -6,7 +6,7 @@ import { splitPemBlocks } from '../../../src/base/pem.js'
 import { findSignedByOldCAs } from '../../../src/operate/commands/rotate-ca.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../../src/pki/rotation.js'
-import { named, stacked } from '../../render/clusters.js'
+import { named, stacked } from '../../render/support/clusters.js'
 
 it('ends a rotation when no certificate of the previous CA is left, in whatever order a worker trusts both', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-rotate-'))

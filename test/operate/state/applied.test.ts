@@ -22,7 +22,7 @@ import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { intendedPath } from '../../../src/render/identity.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { buildChangeRecord, newStateForEachTest } from '../state-root.js'
+import { buildChangeRecord, newStateForEachTest } from '../support/state-root.js'
 
 newStateForEachTest()
 

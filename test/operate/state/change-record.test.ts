@@ -12,7 +12,7 @@ import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { examples } from '../../drill/faults/support/examples.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { buildChangeRecord, newStateForEachTest } from '../state-root.js'
+import { buildChangeRecord, newStateForEachTest } from '../support/state-root.js'
 
 newStateForEachTest()
 

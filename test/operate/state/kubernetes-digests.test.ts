@@ -11,7 +11,7 @@ import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
 import { appliedPath, intendedPath } from '../../../src/render/identity.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { newStateForEachTest } from '../state-root.js'
+import { newStateForEachTest } from '../support/state-root.js'
 
 newStateForEachTest()
 

@@ -9,7 +9,7 @@ import { prepareMove, prepareRemove } from '../../../src/operate/commands/edit-m
 import { apply, forget, plan, planRotation } from '../../../src/operate/index.js'
 import { readObserved, writeObserved } from '../../../src/operate/state/observed.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
-import { healthyDiscovery } from '../../doctor/live/discoveries.js'
+import { healthyDiscovery } from '../../doctor/live/support/discoveries.js'
 
 const options = { emit: () => {}, listen: () => () => {}, signal: new AbortController().signal }
 const credentials = { api: { ca: 'ca', cert: 'cert', key: 'key' } }

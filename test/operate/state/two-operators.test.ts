@@ -32,8 +32,8 @@ import {
   rotationPhases,
 } from '../../../src/pki/rotation.js'
 import { startRun } from '../../../src/run/journal.js'
-import { writeReadyKeys } from '../../pki/ready.js'
-import { named, stacked } from '../../render/clusters.js'
+import { writeReadyKeys } from '../../pki/support/ready.js'
+import { named, stacked } from '../../render/support/clusters.js'
 import { type FakeMachine, fakeFleet } from '../../support/fake-machine.js'
 
 /** What guest/observe/owner.sh prints. */

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { isCurrent } from '../../../src/model/snapshot.js'
 import { buildWatchSnapshot, createWatchCache } from '../../../src/operate/watch/cache.js'
 import { createImpactJob } from '../../../src/operate/watch/impact.js'
-import { generateCluster } from '../../impact/stored/cluster.js'
-import { respondWith, startPagedApi } from '../../impact/stored/paged-api.js'
+import { generateCluster } from '../../impact/support/stored/cluster.js'
+import { respondWith, startPagedApi } from '../../impact/support/stored/paged-api.js'
 import { demo } from '../../support/demo.js'
 
 const minuteMs = 60_000

@@ -8,7 +8,7 @@ import type { Snapshot } from '../../../src/model/snapshot.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { type Watcher, watchCluster } from '../../../src/operate/watch/watch.js'
 import { openPki } from '../../../src/pki/pki.js'
-import { buildChangeRecord, newStateForEachTest, root } from '../state-root.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../support/state-root.js'
 
 // The cluster is a lab that does not run, so nothing is sent anywhere.
 const name = 'watched-and-off'

@@ -4,8 +4,8 @@ import { loadCluster } from '../../../src/config/load.js'
 import { withoutMachines } from '../../../src/model/cluster.js'
 import { inspectNetwork } from '../../../src/preflight/network/inspect.js'
 import { fakeFleet } from '../../support/fake-machine.js'
-import { createFakeNetwork } from './fake-network.js'
-import { pasteFields } from './paste.js'
+import { createFakeNetwork } from './support/fake-network.js'
+import { pasteFields } from './support/paste.js'
 
 const renderFile = (workers = 2) =>
   renderInitialClusterFile({ name: 'a', controlPlanes: 3, workers, balancers: 2, zones: 3 })

@@ -10,7 +10,7 @@ import { partsDir } from '../../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { demo } from '../../support/demo.js'
-import { type OidcProvider, startProvider } from './provider.js'
+import { type OidcProvider, startProvider } from './support/provider.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 const pollOptions = { timeout: 120_000, interval: 500 }

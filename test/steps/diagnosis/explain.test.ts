@@ -6,7 +6,7 @@ import { problem, problemError } from '../../../src/model/problem.js'
 import { emptyObserved } from '../../../src/observe/cluster-facts.js'
 import { explainFailedChecks, explainStepError } from '../../../src/steps/diagnosis/explain.js'
 import { demo } from '../../support/demo.js'
-import { crashingPod, crashingService, lines, runningService, toOutput } from './outputs.js'
+import { crashingPod, crashingService, lines, runningService, toOutput } from './support/outputs.js'
 
 const etcdManifest = '/etc/kubernetes/manifests/etcd.yaml'
 const stoppedKubelet = 'component kubelet.service\nunit loaded inactive 0 '

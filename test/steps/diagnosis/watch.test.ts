@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { findComponentCauses } from '../../../src/steps/diagnosis/causes.js'
 import { selectBlockingFailures, trackFinalFailures } from '../../../src/steps/diagnosis/watch.js'
 import { listComponentsToRestart } from '../../../src/steps/restart-failed.js'
-import { crashingPod, crashingService, lines, runningService, toFacts } from './outputs.js'
+import { crashingPod, crashingService, lines, runningService, toFacts } from './support/outputs.js'
 
 const kubelet = runningService('kubelet')
 

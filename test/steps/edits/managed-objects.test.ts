@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { applyReviewedObjects } from '../../../src/steps/edits/managed-objects.js'
-import { withEachRequestTimingOut } from '../slow-api.js'
+import { withEachRequestTimingOut } from '../support/slow-api.js'
 
 it('applies objects and records them, whichever request times out', () =>
   withEachRequestTimingOut(async (wrapClient) => {

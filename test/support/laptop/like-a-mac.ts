@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { otherArch } from '../../image/images.js'
+import { otherArch } from '../../image/support/images.js'
 
 /**
  * Variables with which Node reports macOS and the other architecture, and has the locks of macOS.

@@ -1,7 +1,7 @@
 import { afterAll, expect, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import type { CisReport } from '../../../src/check/cis/benchmark.js'
-import { type OidcProvider, startProvider } from '../../render/oidc/provider.js'
+import { type OidcProvider, startProvider } from '../../render/oidc/support/provider.js'
 import type { Setting, SettingsLab } from './settings-lab.js'
 
 const waitOptions = { timeout: 90_000, interval: 1000 }

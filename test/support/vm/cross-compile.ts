@@ -7,7 +7,7 @@ import { withParentDeathSignal } from '../../../src/bundle/parent-death-signal.j
 import { compilePause } from '../../../src/bundle/pause.js'
 import { pinsDir, readSelectedPins } from '../../../src/bundle/pins.js'
 import { runProcess } from '../../../src/machine/process.js'
-import { otherArch } from '../../image/images.js'
+import { otherArch } from '../../image/support/images.js'
 import { installPackages, testCache } from '../images.js'
 
 const triplet = otherArch === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Cluster, MachineSpec } from '../../../src/model/cluster.js'
 import { renderKeepalived, withPeers } from '../../../src/virtual-ip/keepalived/config.js'
-import { colocated, fast, named, stacked } from '../../render/clusters.js'
+import { colocated, fast, named, stacked } from '../../render/support/clusters.js'
 
 const lb3: MachineSpec = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }
 

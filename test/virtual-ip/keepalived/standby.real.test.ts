@@ -8,7 +8,7 @@ import {
   renderKeepalived,
 } from '../../../src/virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../../src/virtual-ip/proxy-check.js'
-import { named, stacked } from '../../render/clusters.js'
+import { named, stacked } from '../../render/support/clusters.js'
 import { findRealBinaries } from '../../support/real/binaries.js'
 import { hasBinaryInRoot, mayUnshare, runInSandbox } from '../../support/real/inside.js'
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { validateEncryptionChange } from '../../../../src/features/encryption/steps/unsafe-change.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
-import { stacked } from '../../../render/clusters.js'
+import { stacked } from '../../../render/support/clusters.js'
 
 const binary = etcdBinary()
 const path = '/etc/kubernetes/quorate/encryption-provider-config'

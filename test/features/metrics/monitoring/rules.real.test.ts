@@ -12,7 +12,7 @@ import {
 } from '../../../../src/features/metrics/monitoring/rules.js'
 import type { Cluster } from '../../../../src/model/cluster.js'
 import { demo } from '../../../support/demo.js'
-import { buildInputSeries, type FailuresAtMinute, type ScrapedTargets } from './scenario.js'
+import { buildInputSeries, type FailuresAtMinute, type ScrapedTargets } from './support/scenario.js'
 
 const runbookUrl = 'https://docs.example/codes.md'
 const dir = mkdtempSync(join(tmpdir(), 'quorate-rules-'))

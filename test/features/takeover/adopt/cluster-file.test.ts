@@ -8,8 +8,8 @@ import { describeCluster } from '../../../../src/features/takeover/adopt/cluster
 import { corefileSettings } from '../../../../src/features/takeover/adopt/corefile.js'
 import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
 import type { Discovery } from '../../../../src/model/discovery.js'
-import { sample } from '../../../doctor/samples.js'
-import { bareHost, discoveredProcess, kubeadmCluster } from './kubeadm-cluster.js'
+import { sample } from '../../../doctor/support/samples.js'
+import { bareHost, discoveredProcess, kubeadmCluster } from './support/kubeadm-cluster.js'
 
 let root: string
 

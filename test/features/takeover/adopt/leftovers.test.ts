@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { identifyHost } from '../../../../src/discover/identity.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
 import { staleNode } from '../../../support/lab/leftovers.js'
-import { kubeadmCluster } from './kubeadm-cluster.js'
+import { kubeadmCluster } from './support/kubeadm-cluster.js'
 
 const listHints = (discovery): string => {
   const options = { name: 'shop', directories: { plain: '/files', secret: '/secret' } }

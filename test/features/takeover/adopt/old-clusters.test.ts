@@ -4,8 +4,8 @@ import { loadCluster } from '../../../../src/config/load.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
 import { findInstallerObstacles } from '../../../../src/features/takeover/adopt/prerequisites.js'
 import { takesOverContainers } from '../../../../src/features/takeover/steps/kept-binaries.js'
-import { runConfigValidate } from '../../../config/run-validate.js'
-import { kubeadmCluster } from './kubeadm-cluster.js'
+import { runConfigValidate } from '../../../config/support/run-validate.js'
+import { kubeadmCluster } from './support/kubeadm-cluster.js'
 
 const adopt = ({
   version = 'v1.33.1',

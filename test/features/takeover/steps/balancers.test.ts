@@ -5,7 +5,7 @@ import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { machineFiles } from '../../../../src/render/machine-files.js'
 import { recordPath } from '../../../../src/steps/edits/last-written.js'
 import { keepalivedConfigPath } from '../../../../src/virtual-ip/keepalived/config.js'
-import { fast, named, stacked } from '../../../render/clusters.js'
+import { fast, named, stacked } from '../../../render/support/clusters.js'
 import { fakeFleet } from '../../../support/fake-machine.js'
 
 /** `fails`: the output of each command that fails, by "COMMAND MACHINE". */

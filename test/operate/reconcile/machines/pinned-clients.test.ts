@@ -4,7 +4,7 @@ import {
   findPreviousEndpointMachine,
   withCurrentClientEndpoint,
 } from '../../../../src/operate/reconcile/machines/pinned-clients.js'
-import { named, stacked } from '../../../render/clusters.js'
+import { named, stacked } from '../../../render/support/clusters.js'
 
 it('looks for clients only after the endpoint has left a control plane', () => {
   const cluster = stacked()

@@ -17,8 +17,13 @@ import {
 import { findPreviousMachines } from '../../../../src/operate/reconcile/machines/previous-machines.js'
 import { writeApplied, writeIntended } from '../../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
-import { captureProblems, changeOptions, fakeHosts, withoutFacts } from '../../fake-hosts.js'
-import { newStateForEachTest, root } from '../../state-root.js'
+import {
+  captureProblems,
+  changeOptions,
+  fakeHosts,
+  withoutFacts,
+} from '../../support/fake-hosts.js'
+import { newStateForEachTest, root } from '../../support/state-root.js'
 
 newStateForEachTest()
 

@@ -10,9 +10,9 @@ import type { PreviousCluster } from '../../../../src/operate/reconcile/machines
 import { buildCluster, planCluster } from '../../../../src/operate/reconcile/plan/build.js'
 import { ModelCluster } from '../../../drain/support/model.js'
 import { fakeFleet } from '../../../support/fake-machine.js'
-import { buildBaseline } from '../../baseline.js'
-import { fakeWorld, type World } from '../../fake-world.js'
-import { buildChangeRecord } from '../../state-root.js'
+import { buildBaseline } from '../../support/baseline.js'
+import { fakeWorld, type World } from '../../support/fake-world.js'
+import { buildChangeRecord } from '../../support/state-root.js'
 
 const cluster = defaultCluster()
 let world: World

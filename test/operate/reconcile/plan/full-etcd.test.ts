@@ -6,7 +6,7 @@ import { buildQuotaOnlyCluster } from '../../../../src/operate/reconcile/plan/fu
 import { validateFullEtcd } from '../../../../src/operate/reconcile/validation/etcd-quota.js'
 import { disarmNoSpace } from '../../../../src/steps/etcd-space.js'
 import { demo } from '../../../support/demo.js'
-import { buildBaseline, failingCheck, listProblemNames } from '../../baseline.js'
+import { buildBaseline, failingCheck, listProblemNames } from '../../support/baseline.js'
 
 const gibibyte = 1024 ** 3
 const alarm = { ...failingCheck('etcd/no-alarm', 'cp-1'), problem: problem('etcd-alarm') }

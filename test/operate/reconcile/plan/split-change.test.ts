@@ -12,7 +12,7 @@ import { refuseRenamedHosts } from '../../../../src/operate/change/guards/machin
 import { findPreviousMachines } from '../../../../src/operate/reconcile/machines/previous-machines.js'
 import { splitChange } from '../../../../src/operate/reconcile/plan/split-change.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
-import { buildChangeRecord, newStateForEachTest } from '../../state-root.js'
+import { buildChangeRecord, newStateForEachTest } from '../../support/state-root.js'
 
 newStateForEachTest()
 

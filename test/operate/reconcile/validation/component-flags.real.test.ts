@@ -10,7 +10,7 @@ import { validateComponentFlags } from '../../../../src/operate/reconcile/valida
 import { renderEtcdConfig } from '../../../../src/render/etcd.js'
 import { apiServerBinary } from '../../../client/support/api-server.js'
 import { etcdBinary, freePort } from '../../../client/support/etcd-cluster.js'
-import { fast, named, stacked } from '../../../render/clusters.js'
+import { fast, named, stacked } from '../../../render/support/clusters.js'
 import { killChildProcess } from '../../../support/kill-child.js'
 
 const binaries = { etcd: etcdBinary(), 'kube-apiserver': apiServerBinary() }

@@ -16,8 +16,8 @@ import { getStateDir } from '../../../../src/operate/state/state.js'
 import { readCertificate } from '../../../../src/pki/cas.js'
 import { openPki } from '../../../../src/pki/pki.js'
 import { caDigest } from '../../../../src/render/identity.js'
-import { largeDisk } from '../../../preflight/large-disk.js'
-import { createFakeNetwork } from '../../../preflight/network/fake-network.js'
+import { createFakeNetwork } from '../../../preflight/network/support/fake-network.js'
+import { largeDisk } from '../../../preflight/support/large-disk.js'
 import { fakeFleet } from '../../../support/fake-machine.js'
 
 const buildTestCluster = (workers: number): Cluster => {

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { localScratchRunner } from '../../../../src/machine/scratch-runner.js'
 import { validatePatches } from '../../../../src/operate/reconcile/validation/kubeadm-patches.js'
 import { apiServerBinary } from '../../../client/support/api-server.js'
-import { stacked } from '../../../render/clusters.js'
+import { stacked } from '../../../render/support/clusters.js'
 
 const kubeadm = join(dirname(apiServerBinary() ?? '/none'), 'kubeadm')
 

@@ -5,7 +5,7 @@ import { formatConfigPath } from '../../../../src/config/finding.js'
 import { localScratchRunner } from '../../../../src/machine/scratch-runner.js'
 import { validateNodeComponents } from '../../../../src/operate/reconcile/validation/node-components.js'
 import { apiServerBinary } from '../../../client/support/api-server.js'
-import { stacked } from '../../../render/clusters.js'
+import { stacked } from '../../../render/support/clusters.js'
 
 const getBinaryPath = (binary: string): string =>
   join(dirname(apiServerBinary() ?? '/none'), binary)

@@ -10,8 +10,8 @@ import {
   withoutOtherEdits,
 } from '../../../../src/operate/reconcile/validation/other-edits.js'
 import { writeApplied, writeIntended } from '../../../../src/operate/state/applied.js'
-import { fakeWorld } from '../../fake-world.js'
-import { buildChangeRecord, newStateForEachTest } from '../../state-root.js'
+import { fakeWorld } from '../../support/fake-world.js'
+import { buildChangeRecord, newStateForEachTest } from '../../support/state-root.js'
 
 newStateForEachTest()
 const cluster = defaultCluster()

@@ -3,7 +3,7 @@ import {
   allValidations,
   runValidations,
 } from '../../../../src/operate/reconcile/validation/validations.js'
-import { stacked } from '../../../render/clusters.js'
+import { stacked } from '../../../render/support/clusters.js'
 
 it('runs only the validations that a command selects', async () => {
   const running = stacked()

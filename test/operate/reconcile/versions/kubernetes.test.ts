@@ -29,7 +29,7 @@ import { validateVersionChange } from '../../../../src/operate/reconcile/version
 import { writeApplied, writeIntended } from '../../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
 import { startRun } from '../../../../src/run/journal.js'
-import { buildBaseline, failingCheck, listProblemNames, planWith } from '../../baseline.js'
+import { buildBaseline, failingCheck, listProblemNames, planWith } from '../../support/baseline.js'
 import {
   captureDryRunPlan,
   captureProblems,
@@ -37,9 +37,9 @@ import {
   fakeHosts,
   ownedBy,
   recordServing,
-} from '../../fake-hosts.js'
-import { fakeWorld } from '../../fake-world.js'
-import { buildChangeRecord, newStateForEachTest, root } from '../../state-root.js'
+} from '../../support/fake-hosts.js'
+import { fakeWorld } from '../../support/fake-world.js'
+import { buildChangeRecord, newStateForEachTest, root } from '../../support/state-root.js'
 
 newStateForEachTest()
 

@@ -3,8 +3,8 @@ import type { Cluster } from '../../../../src/model/cluster.js'
 import type { Baseline } from '../../../../src/operate/change/baseline.js'
 import { validateNetworkChange } from '../../../../src/operate/reconcile/versions/network-change.js'
 import { demo } from '../../../support/demo.js'
-import { buildBaseline, failingCheck } from '../../baseline.js'
-import { buildChangeRecord } from '../../state-root.js'
+import { buildBaseline, failingCheck } from '../../support/baseline.js'
+import { buildChangeRecord } from '../../support/state-root.js'
 
 const running: Cluster = { ...demo, kubernetesVersion: 'v1.36.3' }
 const upgraded: Cluster = { ...demo, kubernetesVersion: 'v1.37.3' }

@@ -10,8 +10,8 @@ import { postponeUpgradeRefusals } from '../../../../src/operate/reconcile/versi
 import { writeApplied, writeIntended } from '../../../../src/operate/state/applied.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
 import { demo } from '../../../support/demo.js'
-import { buildBaseline, listProblemNames, planWith } from '../../baseline.js'
-import { buildChangeRecord, newStateForEachTest } from '../../state-root.js'
+import { buildBaseline, listProblemNames, planWith } from '../../support/baseline.js'
+import { buildChangeRecord, newStateForEachTest } from '../../support/state-root.js'
 
 newStateForEachTest()
 

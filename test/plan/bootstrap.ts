@@ -1,3 +1,0 @@
-import { coreStages } from '../../src/plan/phases.js'
-
-export const bootstrap = Object.values(coreStages)

@@ -1,0 +1,3 @@
+import { coreStages } from '../../../src/plan/phases.js'
+
+export const bootstrap = Object.values(coreStages)
