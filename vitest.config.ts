@@ -40,8 +40,11 @@ const compiled = { setupFiles: 'test/support/compile.ts' }
  */
 const sharedModules = { isolate: false, setupFiles: 'test/support/fresh-subject.ts' }
 
-/** Their subject has short timers on the real clock, which other tests would delay. */
-const timed = { fileParallelism: false }
+/**
+ * Their subject has short timers on the real clock, which other tests would delay. So each file has
+ * a CPU of its own, of which it needs less than a third.
+ */
+const timed = { maxWorkers: availableParallelism(), sequence: { groupOrder: 2 } }
 
 /** One cluster at a time, because two would delay each other on a small computer. */
 const oneCluster = { ...compiled, fileParallelism: false }
@@ -57,7 +60,7 @@ export default defineConfig({
       project('unit', 2 * minute, { ...sharedModules, ...baseSystemOnly }),
       project('timed', 2 * minute, { ...timed, ...baseSystemOnly }),
       project('system', 2 * minute, sharedModules),
-      project('system-timed', 2 * minute, timed),
+      project('system-timed', 2 * minute, { fileParallelism: false }),
       project('package', 10 * minute),
       // Four files at a time: most of the time they wait for a fault to be detected or for a lease
       // to expire.
