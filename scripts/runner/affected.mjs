@@ -20,7 +20,7 @@ import { slowTestsByDirectory } from './slow-tests-by-directory.mjs'
 const compileHelper = 'test/support/compile.ts'
 
 const isModule = (path) => /^(src|test)\/.*\.tsx?$/.test(path)
-const isProduct = (path) => isIn(path, ['src', 'guest']) && !path.endsWith('.md')
+const isProduct = (path) => isIn(path, ['src', 'guest', 'bundle']) && !path.endsWith('.md')
 const isUnit = (file) => ['unit', 'timed'].includes(projectOf(file))
 
 /** The tests directly in test/ read the whole source. */
@@ -82,7 +82,7 @@ const selectSlowTests = (changed, { files, listImporters, getSeconds }) => {
 
   const getCost = (file) => getSeconds(file) ?? Number.MAX_SAFE_INTEGER
   const helpers = changed.filter((path) => isIn(path, ['test']) && !files.includes(path))
-  for (const helper of helpers.filter(isModule)) {
+  for (const helper of helpers) {
     const importers = listImporters([helper]).filter(isSlow)
     if (importers.length === 0 || importers.some((file) => reasonsByFile.has(file))) continue
 

@@ -7,7 +7,12 @@ import { readImports } from './imports.mjs'
 import { sets, stages } from './stages.mjs'
 import { describeEntry } from './stale.mjs'
 
-/** @typedef {{ files: string[], ledger: ReturnType<import('./ledger.mjs').openLedger> }} Clone */
+/**
+ * @typedef {object} Clone
+ * @property {string[]} files All test files.
+ * @property {ReturnType<import('./ledger.mjs').openLedger>} ledger
+ * @property {boolean} isRoot
+ */
 
 const parseMinutes = (text, label) => {
   const minutes = Number(text ?? Number.POSITIVE_INFINITY)
@@ -34,7 +39,7 @@ const readStale = ([minutes, ...rest], { ledger }, { list }) => {
   return { stale, listing: stale.entries.map(describeEntry).join('\n') }
 }
 
-const readAffected = ([commit = 'HEAD', ...rest], { files, ledger }) => {
+const readAffected = ([commit = 'HEAD', ...rest], { files, ledger, isRoot }) => {
   if (rest.length > 0) {
     throw new Error('affected chooses the tests itself: scripts/test affected [COMMIT]')
   }
@@ -52,12 +57,18 @@ const readAffected = ([commit = 'HEAD', ...rest], { files, ledger }) => {
   }
 
   const chosen = choose(selection.quick, { stages, sets, files })
-  return {
-    chosen,
-    chosenAfterPass: choose([...selection.slow.keys()], { stages, sets, files }),
-    listing: describeAffected(chosen, selection.slow, getSeconds),
-    printsListing: true,
+  const listing = describeAffected(chosen, selection.slow, getSeconds)
+
+  if (!isRoot) {
+    return {
+      chosen: chosen.filter(({ name }) => ['build', ...sets.basic].includes(name)),
+      listing: `${listing}\nWithout root, only lint, types and unit run.`,
+      printsListing: true,
+    }
   }
+
+  const chosenAfterPass = choose([...selection.slow.keys()], { stages, sets, files })
+  return { chosen, chosenAfterPass, listing, printsListing: true }
 }
 
 const readNamed = (args, { files }) => {

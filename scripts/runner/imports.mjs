@@ -3,7 +3,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-const relativeImport = /(?:\bfrom |\bimport |\bimport\()'(\.[^']*)'/g
+const relativeImport = /(?:\bfrom |\bimport |\bimport\(|\bnew URL\()'(\.[^']*)'/g
+const pathInTests = /'(test\/[^']*)'/g
 const typeImport = /^(?:import|export) type [^']*'[^']*'/gm
 
 /** An import names the compiled file, so modules are compared without their extension. */
@@ -18,7 +19,8 @@ const listModules = (root) =>
 
 /**
  * Reads the imports of the clone in `root`. Returns a function that lists the test files that are
- * among some modules or import one of them, also indirectly. Imports of types do not count.
+ * among some modules or import one of them, also indirectly. Imports of types do not count. The
+ * path of a script that a test starts does.
  * @type {(root: string) => (modules: string[]) => string[]}
  */
 export const readImports = (root) => {
@@ -26,8 +28,10 @@ export const readImports = (root) => {
   for (const file of listModules(root)) {
     const code = readFileSync(join(root, file), 'utf8').replace(typeImport, '')
 
-    for (const [, specifier] of code.matchAll(relativeImport)) {
-      const module = withoutExtension(join(dirname(file), specifier))
+    const imports = [...code.matchAll(relativeImport)].map(([, path]) => join(dirname(file), path))
+    const scripts = [...code.matchAll(pathInTests)].map(([, path]) => path)
+
+    for (const module of [...imports.map(withoutExtension), ...scripts]) {
       importersByModule.set(module, [...(importersByModule.get(module) ?? []), file])
     }
   }

@@ -16,12 +16,13 @@ const totals = `${reports}/totals.json`
 const files = testFiles()
 const selectStages = (args) => choose(args, { stages, sets, files })
 const ledger = openLedger(process.cwd(), files.filter(isSlow))
+const isRoot = process.getuid() === 0
 const hasFailure = (rows) => rows.some((row) => row.failures.length > 0)
 
 let command
 
 try {
-  command = readCommand(process.argv.slice(2), { files, ledger })
+  command = readCommand(process.argv.slice(2), { files, ledger, isRoot })
   if (command.continue && !existsSync(totals)) {
     throw new Error('there is no finished run to continue: leave out --continue')
   }
@@ -48,7 +49,7 @@ const { begunMs, rows: earlierRows } = command.continue
 const context = {
   isCi: Boolean(process.env.CI),
   isRelease: process.env.QUORATE_TEST_RELEASE === '1',
-  isRoot: process.getuid() === 0,
+  isRoot,
   nowMs: Date.now,
   endMs: begunMs + command.minutes * 60_000,
   say: console.log,

@@ -66,6 +66,8 @@ export const slowTestsByDirectory = {
   'src/virtual-ip': ['repair/dashboard'],
   'src/virtual-ip/pacemaker': ['virtual-ip/pacemaker-on-hosts'],
 
+  bundle: ['build/replaced-components', 'lab/image-pulls-and-loads'],
+
   guest: ['build/replaced-components'],
   'guest/balancer': ['upgrade/one-component'],
   'guest/discover': ['takeover/smallest-cluster'],

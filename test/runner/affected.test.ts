@@ -145,6 +145,7 @@ it('the importers of a module include indirect and dynamic ones, but not those o
     'bench/b.ts': "import {\n  a,\n  type A,\n} from '../src/a.js'",
     'test/indirect.test.ts': "import type { C } from '../src/c.js'\nimport '../bench/b.js'",
     'test/dynamic.test.ts': "await import('../src/c.js')",
+    'test/script.test.ts': "run(packageFile('test/a.sh'), new URL('./b.mjs', import.meta.url))",
     'test/types.test.ts': "import type {\n  A,\n} from '../src/a.js'",
   }
   for (const [file, text] of Object.entries(textsByFile)) {
@@ -156,6 +157,8 @@ it('the importers of a module include indirect and dynamic ones, but not those o
   const importers = ['test/dynamic.test.ts', 'test/indirect.test.ts']
   expect(listImporters(['src/a.ts'])).toEqual(importers)
   expect(listImporters(['src/deleted.ts'])).toEqual(importers)
+  expect(listImporters(['test/a.sh'])).toEqual(['test/script.test.ts'])
+  expect(listImporters(['test/b.mjs'])).toEqual(['test/script.test.ts'])
   expect(listImporters(['test/types.test.ts'])).toEqual(['test/types.test.ts'])
 })
 
