@@ -34,14 +34,14 @@ const findRow = (path) =>
 const getTestDirectory = (path) => {
   const [, ...parts] = dirname(path).split('/')
   const depth = ['features', 'operate'].includes(parts[0]) ? 2 : 1
-  return parts.length > 0 ? ['test', ...parts.slice(0, depth)].join('/') : []
+  return ['test', ...parts.slice(0, depth)].join('/')
 }
 
 /** @type {(changed: string[], clone: Clone) => string[]} */
 const selectQuickTests = (changed, { files, listImporters }) => {
   const sources = changed.filter((path) => isIn(path, ['src']))
   const helpers = changed.filter((path) => isIn(path, ['test']))
-  const directories = sources.flatMap(getTestDirectory)
+  const directories = sources.filter((path) => dirname(path) !== 'src').map(getTestDirectory)
 
   const sourceImporters = listImporters(sources.length > 0 ? [...sources, compileHelper] : [])
   const helperImporters = listImporters(helpers)

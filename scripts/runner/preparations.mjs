@@ -66,8 +66,8 @@ export const preparations = {
 }
 
 /**
- * What only some files need. A test that is missing here still passes, but its time in the ledger
- * then includes the compilation.
+ * What only some files need. A test that is missing here compiles that itself, and its time in the
+ * ledger then includes it. Only the tests of S3 are skipped instead.
  */
 export const filePreparations = [
   compile(
