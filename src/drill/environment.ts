@@ -9,7 +9,7 @@ import type { FinalStateSource } from './final-state.js'
 import type { MemberHash } from './history/types.js'
 import type { Measurement, MeasurementSink } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
-import type { ComputerFacts, Prediction, Untestable } from './report/drill-report.js'
+import type { ClientLimit, ComputerFacts, Prediction, Untestable } from './report/drill-report.js'
 
 export type { FinalStateSource } from './final-state.js'
 
@@ -47,8 +47,10 @@ export interface DrillEnvironment {
    * stops the watch.
    */
   watchFromOutside?(machine: string): Promise<() => Promise<Interval[]>>
-  /** The predicted outage for the fault's main probe, and the outage limits of the other probes. */
+  /** The predicted outages of the fault's main probe, and of some other probes. */
   predict(spec: FaultSpec): { headline: Prediction; budgets: Record<string, number | null> }
+  /** The limit of every client while the fault affects these machines. */
+  limitClients(spec: FaultSpec, victims: readonly MachineSpec[]): Record<string, ClientLimit>
   /** Runs the named checks once, or all checks after the cluster has settled. */
   check(only?: readonly string[]): Promise<CheckResult[]>
   /** Waits until all checks pass, except those in `tolerated`. */

@@ -3,6 +3,7 @@
 
 import { seriousOutageMs } from '../doctor/finding.js'
 import type { Cluster } from '../model/cluster.js'
+import { getClientLimits } from './client-limits.js'
 import type { DrillEnvironment } from './environment.js'
 import type { FaultSpec } from './faults/fault.js'
 import { listVictimCandidates } from './faults/host-safety.js'
@@ -63,3 +64,19 @@ export const createPredictor =
 
     return { headline: { ...headline, seriousMs: maxApiOutageMs }, budgets }
   }
+
+/** Returns the functions that give each fault its prediction, and each client its limit. */
+export const createLimits = (
+  cluster: Cluster,
+  limits: OutageLimits,
+  placement: { dnsOnControlPlane?: boolean } = {},
+): Pick<DrillEnvironment, 'predict' | 'limitClients'> => {
+  const predict = createPredictor(cluster, limits, placement)
+  const { maxApplicationOutageMs } = limits
+
+  return {
+    predict,
+    limitClients: (fault, victims) =>
+      getClientLimits({ cluster, fault, victims, maxApplicationOutageMs, ...predict(fault) }),
+  }
+}

@@ -227,7 +227,8 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
     case 'pods-entry':
       return podsUseBalancer(cluster)
         ? predictOutage('control-plane-lost', cluster)
-        : kubernetesServiceMs()
+        : // A new etcd leader gives every lease its full duration again.
+          combineSequential(etcdElectionMs(timing), kubernetesServiceMs())
     case 'dns-pod-lost':
       return dnsPodLostMs()
     case 'cold-start':

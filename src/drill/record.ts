@@ -16,6 +16,7 @@ import { decodeSample, encodeSample, type SampleFields } from './probes/sample-f
 import type { Interval, Series } from './probes/samples.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type {
+  ClientLimit,
   ClusterSummary,
   ComputerFacts,
   Domain,
@@ -114,8 +115,10 @@ export interface FaultRecord {
   victims: string[]
   /** The failure domains that it took down completely. */
   domains: Domain[]
-  /** Outage limits of the secondary probes in milliseconds. Null means no limit. */
+  /** The fault's predictions for the secondary probes in milliseconds. Null means none. */
   budgets: Record<string, number | null>
+  /** The limit of each client that was meant to run. Absent in records of earlier releases. */
+  limits?: Record<string, ClientLimit>
   /**
    * The probed applications just before this fault, and the longest outage that it may cause them.
    */

@@ -30,6 +30,11 @@ import {
   waitForApplicationRecovery,
   waitForFailover,
 } from './wait-for-applications.js'
+import {
+  getMaxClientWaitMs,
+  waitForClientFailover,
+  waitForClientRecovery,
+} from './wait-for-clients.js'
 import { getMaxHoldMs, waitForOutageEnd } from './wait-for-outage-end.js'
 import { waitForStableConnections } from './wait-for-stable-connections.js'
 
@@ -97,6 +102,12 @@ export class FaultRun {
     this.record = createFaultRecord(environment, spec, planned, victims)
     this.#timestamps = this.record.moments
 
+    const clients = new Set(
+      measurement.series(monotonicMs(), monotonicMs()).map(({ probe }) => probe),
+    )
+    const limits = Object.entries(environment.limitClients(spec, victims))
+    this.record.limits = Object.fromEntries(limits.filter(([client]) => clients.has(client)))
+
     const limitMs =
       environment.applicationLimitMs ??
       getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
@@ -111,6 +122,10 @@ export class FaultRun {
 
   get #maxHoldMs(): number {
     return getMaxHoldMs(this.spec.holdMs, this.record.planned.predicted)
+  }
+
+  get #maxClientHoldMs(): number {
+    return this.spec.holdMs + getMaxClientWaitMs(this.record)
   }
 
   get #effectTimeoutMs(): number {
@@ -184,7 +199,11 @@ export class FaultRun {
     if (spec.mechanism.kind === 'probe-path') return createProbePathFault(spec, this.measurement)
 
     const { baselineMs, signal, random } = this.options
-    const holdMs = Math.max(this.#maxHoldMs, record.applications?.limitMs ?? 0)
+    const holdMs = Math.max(
+      this.#maxHoldMs,
+      this.#maxClientHoldMs,
+      record.applications?.limitMs ?? 0,
+    )
     const undoAfterMs = baselineMs + this.#effectTimeoutMs + holdMs + undoMarginMs
 
     return this.environment.open(spec, this.victims, { id, undoAfterMs, signal, random })
@@ -223,6 +242,12 @@ export class FaultRun {
     await waitForOutageEnd(
       this.measurement,
       { probe, victims: record.victims, untilMs: effectiveMs + this.#maxHoldMs },
+      options.signal,
+    )
+    await waitForClientFailover(
+      this.measurement,
+      record,
+      effectiveMs + this.#maxClientHoldMs,
       options.signal,
     )
 
@@ -292,6 +317,7 @@ export class FaultRun {
 
     await stableConnections
     await waitForApplicationRecovery(this.measurement, untilMs, options.signal)
+    await waitForClientRecovery(this.measurement, this.record, untilMs, options.signal)
     this.#timestamps.toMs = monotonicMs()
 
     const isFinished = await this.#finishWrites(untilMs)

@@ -17,7 +17,7 @@ import type { DrillEnvironment } from '../environment.js'
 import { openFault } from '../faults/inject/open-fault.js'
 import { findLocalMachines } from '../faults/local-machines.js'
 import { createApiServerSource } from '../final-state.js'
-import { createPredictor, defaultApplicationLimitMs, type OutageLimits } from '../outage-limits.js'
+import { createLimits, defaultApplicationLimitMs, type OutageLimits } from '../outage-limits.js'
 import { selectSenders } from '../probes/application/from-pods.js'
 import { locateProbe } from '../probes/application/locate.js'
 import type { Probe } from '../probes/application/probe.js'
@@ -190,7 +190,7 @@ export const buildKubeconfigEnvironment = async (
     applicationLimitMs: options.maxApplicationOutageMs ?? defaultApplicationLimitMs,
     readHostsState: async () => ({ localMachines }),
     suspendedMs,
-    predict: createPredictor(cluster, options),
+    ...createLimits(cluster, options),
     ...createChecks(cluster, client),
     measure: createMeasure(session, { cluster, run, namespace, probes, probeImage, probeNodes }),
     open: (spec, victims, faultOptions) =>

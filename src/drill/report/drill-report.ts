@@ -119,6 +119,8 @@ export interface FaultReport {
    */
   apiExpected?: 'lost' | 'unreachable' | 'slow'
   measured: ProbeResult[]
+  /** The limit of each client that ran. Absent in records of earlier releases. */
+  limits?: Record<string, ClientLimit>
   /**
    * The findings of `quorate doctor` that explain the outage. Absent without an outage, or without
    * such a finding.
@@ -168,6 +170,14 @@ export interface Prediction {
   seriousMs?: number
 }
 
+/** The longest outage that one client may have during one fault. */
+export interface ClientLimit {
+  /** Null if there is no limit. The client must still recover after the revert. */
+  ms: number | null
+  /** What the limit consists of, or why there is none. */
+  because: string
+}
+
 /** Results of one class of clients. Classes are never merged, because each fails differently. */
 export interface ProbeResult {
   /** `new connection`, `kept connection`, `HTTP/2 with ping`, `watch`, `writes`, `DNS`, ... */
@@ -194,7 +204,7 @@ export interface ProbeResult {
   latency: { before: Percentiles; during: Percentiles; after: Percentiles }
   /** Uncertainty of the figures above: one interval plus the delay of the load client. */
   uncertaintyMs: number
-  /** Limit of this class, if it has its own. */
+  /** The fault's own prediction for this class, if it has one. */
   budgetMs?: number
 }
 

@@ -16,7 +16,7 @@ import type { DrillScope } from '../../drill/faults/scope.js'
 import { faultTable, type KernelReleases } from '../../drill/faults/table.js'
 import { undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
 import { createApiServerSource, createEtcdMemberSource } from '../../drill/final-state.js'
-import { createPredictor } from '../../drill/outage-limits.js'
+import { createLimits } from '../../drill/outage-limits.js'
 import { waitForNamespaceRemoval } from '../../drill/probes/namespace.js'
 import { watchFromOutside } from '../../drill/probes/samplers/from-outside.js'
 import { listDnsNodes } from '../../drill/probes/samplers/roles.js'
@@ -163,7 +163,7 @@ export const buildDrillEnvironment = async (
     ...(lab ? {} : { readHostsState: readHostState }),
     suspendedMs,
     mayHold: hasAnyVirtualIp(cluster) ? balancers(cluster).map((balancer) => balancer.name) : [],
-    predict: createPredictor(cluster, request, { dnsOnControlPlane: dns.isOnControlPlane }),
+    ...createLimits(cluster, request, { dnsOnControlPlane: dns.isOnControlPlane }),
     applicationLimitMs: request.maxApplicationOutageMs,
     restoreDns: dns.restore,
     check: (only) =>

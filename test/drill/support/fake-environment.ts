@@ -312,6 +312,10 @@ export class FakeEnvironment implements DrillEnvironment {
     return { headline: { probe: 'new connection', worstMs, formula: 'fixed' }, budgets: {} }
   }
 
+  limitClients(): ReturnType<DrillEnvironment['limitClients']> {
+    return { 'new connection': { ms: 150, because: 'fixed' } }
+  }
+
   #runChecks(): CheckResult[] {
     const state = this.#open
     const backMs =

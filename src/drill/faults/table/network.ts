@@ -227,7 +227,12 @@ export const networkFaults: readonly FaultSpec[] = [
     }),
     lost: losesNothing,
     predicted: 'servers-cut',
-    expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
+    expects: {
+      apiLost: true,
+      holderStays: true,
+      headline: 'pod to Service to pod',
+      also: { DNS: 'servers-cut' },
+    },
     riskOnHosts: 'the API is not available meanwhile',
     requires: withTwoBalancers,
     alsoRequires: [withWorkers, requiresManagedCluster("it needs quorate's test pods")],

@@ -116,7 +116,7 @@ export const nodeFaults: readonly FaultSpec[] = [
     script: 'kill-process',
     lost: () => [],
     predicted: 'nothing',
-    expects: { also: { 'pod to Service to pod': 'nothing' } },
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'unbounded' } },
     requires: withCoredns,
     riskOnHosts: 'applications cannot resolve any name meanwhile',
     holdMs: 12_000,

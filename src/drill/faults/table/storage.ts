@@ -73,7 +73,15 @@ export const storageFaults: readonly FaultSpec[] = [
     revertedWhen: 'the alarm is cleared, and the member serves and votes',
     lost: losesNothing,
     predicted: 'nothing',
-    expects: { ...storageDefaults.expects, detectedByCheck: 'etcd/no-alarm' },
+    expects: {
+      ...storageDefaults.expects,
+      also: {
+        writes: 'unbounded',
+        'controller-manager at work': 'unbounded',
+        'scheduler at work': 'unbounded',
+      },
+      detectedByCheck: 'etcd/no-alarm',
+    },
     holdMs: 4000,
   },
   {

@@ -1,0 +1,139 @@
+// Compares what each client measured with its limit. The clients for which the fault has its own
+// prediction are also compared with that, in report/verdict.ts.
+
+import { reconnectMs } from './client-limits.js'
+import { maxResultDelayMs } from './probes/clients/protocol.js'
+import { findOutageWindows, measureSeries, type PhaseTimes } from './probes/measure.js'
+import type { Series } from './probes/samples.js'
+import type { FaultRecord } from './record.js'
+import type { Reason } from './report/drill-report.js'
+import { formatMs } from './report/format.js'
+
+type Fault = Pick<FaultRecord, 'planned' | 'victims' | 'budgets' | 'limits'>
+
+/**
+ * The series that count for a client. Requests from or to a victim show the fault itself. They
+ * count only if there are no others, and the victim has kept its power and its network.
+ */
+export const selectClientSeries = (
+  { planned, victims }: Fault,
+  client: string,
+  allSeries: readonly Series[],
+): Series[] => {
+  const series = allSeries.filter(({ probe }) => probe === client)
+  const unaffected = series.filter(({ server = '' }) => !victims.includes(server))
+  const losesVictims = planned.category === 'machine' || planned.category === 'network'
+
+  return unaffected.length > 0 || losesVictims ? unaffected : series
+}
+
+/** Whether an outage had not ended at `atMs`, and was too old to be a request that hung by chance. */
+const isFailingAt = ({ samples, intervalMs }: Series, atMs: number): boolean =>
+  findOutageWindows(samples).some(
+    ({ fromMs, toMs = atMs }) => fromMs < atMs - maxResultDelayMs && toMs + intervalMs >= atMs,
+  )
+
+const checkRecovery = (series: Series, { toMs }: PhaseTimes): Reason | undefined => {
+  const lastSample = series.samples.findLast((sample) => !sample.void)
+  if (lastSample?.ok !== false || !isFailingAt(series, toMs)) return undefined
+
+  return { kind: 'service-never-returned', says: `${series.probe}: service did not recover` }
+}
+
+const checkDuringFault = (
+  { planned, budgets }: Fault,
+  series: Series,
+  phases: PhaseTimes,
+  limitMs: number | null,
+): Reason | undefined => {
+  const [result] = measureSeries(series, phases)
+  const ipv4Client = series.probe.replace(/, IPv6$/, '')
+  if (!result || limitMs === null || ipv4Client === planned.predicted.probe) return undefined
+
+  const { repeats } = planned.predicted
+  const outageMs = repeats ? result.longestMs : result.spanMs
+  const measure = repeats ? 'without a success' : 'from first to last failure'
+  const outage = `${series.probe}: ${formatMs(outageMs)} ${measure}`
+
+  if (outageMs > limitMs + result.uncertaintyMs) {
+    const isReported = typeof budgets[ipv4Client] === 'number'
+    return isReported
+      ? undefined
+      : { kind: 'outage-over-budget', says: `${outage}, limit ${formatMs(limitMs)}` }
+  }
+
+  // A limit that is longer than the fault would otherwise pass a client that never failed over.
+  return !repeats && isFailingAt(series, phases.healedMs ?? phases.toMs)
+    ? { kind: 'service-never-returned', says: `${outage}, until the fault was reverted` }
+    : undefined
+}
+
+/** A machine that returns can take traffic before it is ready for it. */
+const checkAfterRevert = (
+  series: Series,
+  phases: PhaseTimes,
+  limitMs: number | null,
+): Reason | undefined => {
+  const [, result] = measureSeries(series, phases)
+  if (!result || limitMs === null) return undefined
+
+  const allowedMs = Math.max(limitMs, reconnectMs)
+  if (result.longestMs <= allowedMs + result.uncertaintyMs) return undefined
+
+  const outage = `${formatMs(result.longestMs)} without a success after the revert`
+  return {
+    kind: 'outage-over-budget',
+    says: `${series.probe}: ${outage}, limit ${formatMs(allowedMs)}`,
+  }
+}
+
+/** A client without a limit may have only void samples, such as a controller's without the API. */
+const checkSamples = (
+  client: string,
+  series: readonly Series[],
+  { brokenMs, healedMs, toMs }: PhaseTimes,
+  limitMs: number | null,
+): Reason | undefined => {
+  const [fromMs, untilMs] = limitMs === null ? [0, toMs] : [brokenMs, healedMs ?? toMs]
+  const hasSamples = series
+    .flatMap(({ samples }) => samples)
+    .some(
+      (sample) =>
+        sample.atMs >= fromMs && sample.atMs < untilMs && !(sample.void && limitMs !== null),
+    )
+  if (hasSamples) return undefined
+
+  return { kind: 'too-few-samples', says: `${client} has no samples, so its limit was not tested` }
+}
+
+const checkClient = (
+  fault: Fault,
+  client: string,
+  limitMs: number | null,
+  allSeries: readonly Series[],
+  phases: PhaseTimes,
+): Reason | undefined => {
+  const series = selectClientSeries(fault, client, allSeries)
+  const areSendersLost = series.length === 0 && allSeries.some(({ probe }) => probe === client)
+  if (areSendersLost) return undefined
+
+  const outageReasons = fault.planned.control
+    ? []
+    : [
+        ...series.map((each) => checkRecovery(each, phases)),
+        ...series.map((each) => checkDuringFault(fault, each, phases, limitMs)),
+        ...series.map((each) => checkAfterRevert(each, phases, limitMs)),
+      ]
+
+  return outageReasons.find(Boolean) ?? checkSamples(client, series, phases, limitMs)
+}
+
+/** Returns at most one reason for each client. Records of earlier releases have no `limits`. */
+export const checkClients = (
+  fault: Fault,
+  allSeries: readonly Series[],
+  phases: PhaseTimes,
+): Reason[] =>
+  Object.entries(fault.limits ?? {}).flatMap(
+    ([client, { ms }]) => checkClient(fault, client, ms, allSeries, phases) ?? [],
+  )
