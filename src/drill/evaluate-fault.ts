@@ -146,9 +146,16 @@ const withApplications = (
 ): UnevaluatedFault => {
   if (!applications) return fault
 
-  const { timeline } = fault
+  // Requests from a lost machine say nothing about what the others get.
+  const { timeline, domains } = fault
+  const isFromLostMachine = ({ server }: Series): boolean =>
+    domains.some(({ kind, name }) => kind === 'machine' && name === server)
+  const usableSeries = allSeries.filter((series) => !isFromLostMachine(series))
+
   const evaluations = applications.facts.map((facts) => {
-    const series = allSeries.filter(({ probe, application }) => application && probe === facts.url)
+    const series = usableSeries.filter(
+      ({ probe, application }) => application && probe === facts.url,
+    )
     const worst = findWorstSeries(series, phases, victims)
     const probeResults = worst ? measureSeries(worst, phases) : []
     return { worst, result: evaluateApplication(facts, fault, probeResults, applications.limitMs) }

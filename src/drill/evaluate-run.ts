@@ -74,7 +74,7 @@ const evaluatePlannedFaults = async (
     if (report.reasons.some((reason) => reason.kind === 'not-run')) incompleteCount++
     options.onFault?.(report)
 
-    const key = `${planned.id} ${planned.zone ?? planned.machine ?? ''}`
+    const key = `${planned.id} ${planned.zone ?? planned.machine ?? planned.role}`
     const repetitions = repetitionsByFault.get(key) ?? []
     repetitionsByFault.set(key, [...repetitions, report])
   }
@@ -99,6 +99,12 @@ export const evaluateRun = async (
   }
 
   const { faults, incompleteCount } = await evaluatePlannedFaults(head, run.faults, options)
+  const setup = {
+    machines: head.about.machines,
+    isLab: head.computer.lab,
+    command: head.untried?.command ?? `quorate drill ${head.about.name}`,
+  }
+
   const report = assembleReport(
     {
       quorate: head.quorate,
@@ -109,7 +115,7 @@ export const evaluateRun = async (
       ...(head.untried ? { untried: head.untried } : {}),
       ...(head.notApplicable ? { notApplicable: head.notApplicable } : {}),
       ...(head.applications
-        ? { applications: evaluateApplications(head.applications, faults) }
+        ? { applications: evaluateApplications(head.applications, faults, setup) }
         : {}),
       startedAt: head.startedAt,
       tookMs: head.tookMs ?? 0,

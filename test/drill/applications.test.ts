@@ -6,13 +6,14 @@ import { renderDrillSummary } from '../../src/cli/draw/drill-summary.js'
 import { runDrill } from '../../src/drill/drill.js'
 import { evaluateRun } from '../../src/drill/evaluate-run.js'
 import { findOutageCauses } from '../../src/drill/report/application-causes.js'
+import { findMissingHit } from '../../src/drill/report/application-hits.js'
 import { evaluateApplication } from '../../src/drill/report/application-verdict.js'
 import { renderHtmlReport } from '../../src/drill/report/html.js'
 import { renderJunitReport } from '../../src/drill/report/junit.js'
 import { renderMarkdownReport } from '../../src/drill/report/markdown.js'
 import { summarizeReport } from '../../src/drill/report/summary.js'
 import { getDrillExitStatus } from '../../src/drill/report/verdict.js'
-import { FakeEnvironment } from './support/fake-environment.js'
+import { cluster, FakeEnvironment } from './support/fake-environment.js'
 
 const baseDir = mkdtempSync(join(tmpdir(), 'drill-'))
 afterAll(() => rmSync(baseDir, { recursive: true, force: true }))
@@ -62,7 +63,7 @@ describe.concurrent('a drill with a probe', () => {
     const [passed, basis, untried, command] = renderDrillSummary(result, style)
 
     expect(passed).toBe('+ Passed: demo survived the fault that was tried without losing a write.')
-    expect(basis).toContain(`${url} answered every request.`)
+    expect(basis).toContain(`${url} was not evaluated.`)
     expect(untried).toMatch(/^ {2}Not tried: the loss of lb-1, .*; \d+ other faults\.$/)
     expect(command).toBe('  To try more, run: quorate drill demo')
     expect(getDrillExitStatus(result.report)).toBe(0)
@@ -73,6 +74,49 @@ describe.concurrent('a drill with a probe', () => {
     expect(findFault(result, 'apiserver-kill').measured.map(({ probe }) => probe)).not.toContain(
       url,
     )
+  })
+
+  it('does not evaluate an application that no fault hit, and says in every format how to test it', async () => {
+    const result = await drill(createEnvironment({}), { only: ['holder-power', 'kubelet-stop'] })
+    const { report } = result
+
+    expect(report.applications).toMatchObject([
+      { verdict: 'not-evaluated', notHit: { command: 'quorate drill demo --only worker-power' } },
+    ])
+    expect(getDrillExitStatus(report)).toBe(0)
+    expect(renderJunitReport(report)).toMatch(/<testsuite name="application" [^>]*skipped="1"/)
+
+    for (const text of [
+      renderDrillSummary(result, style).join('\n'),
+      renderHtmlReport(report),
+      renderMarkdownReport(report),
+      renderJunitReport(report),
+    ]) {
+      expect(text).toContain(
+        'was not evaluated: no fault took away a node with one of its replicas',
+      )
+      expect(text).toContain('quorate drill demo --only worker-power')
+      expect(text).not.toContain('answered every request')
+    }
+  })
+
+  it('does not count the loss of a node whose effect was not confirmed', async () => {
+    const environment = createEnvironment({ 'worker-power': { proven: false } })
+    const { report } = await drill(environment, { only: ['worker-power'] })
+
+    expect(report.applications).toMatchObject([{ says: 'was not evaluated in worker-power' }])
+    expect(getDrillExitStatus(report)).toBe(4)
+  })
+
+  it.each([
+    ['not-evaluated', { zone: 'a' }],
+    ['pass', {}],
+  ])('gives an address without known pods %s after zone-power with %j', async (verdict, zone) => {
+    const environment = Object.assign(createEnvironment({}), { application: { url } })
+    const { report } = await drill(environment, { only: ['zone-power'], ...zone })
+
+    expect(report.applications).toMatchObject([{ verdict }])
+    expect(getDrillExitStatus(report)).toBe(0)
   })
 
   it('keeps a fault active until the Service has excluded the lost replica', async () => {
@@ -229,4 +273,44 @@ it.each([
   )
 
   expect(causes.some(({ kind }) => kind === 'no-fast-failover')).toBe(isProposed)
+})
+
+it.each([
+  ['w-1', 'quorate drill prod', '--only worker-power --power-off COMMAND --power-on COMMAND'],
+  ['cp-1', 'quorate drill prod --power-off COMMAND --power-on COMMAND', '--quick'],
+])('on hosts, advises for a replica on %s: %s %s', (machine, command, flags) => {
+  const setup = { machines: cluster.machines, isLab: false, command }
+
+  expect(findMissingHit({ url, replicas: [replica(machine)] }, [], setup).command).toBe(
+    `${command} ${flags}`,
+  )
+})
+
+describe('an application whose only replica is lost', () => {
+  const recovery = {
+    failed: 40,
+    total: 100,
+    voided: 0,
+    spanMs: 9000,
+    returnedMs: 10_000,
+    uncertaintyMs: 0,
+  }
+
+  it.each([
+    ['worker-power', [recovery], 'pass', 'limit 23.5 s'],
+    ['worker-reboot', [recovery], 'fail', 'until w-1 returned'],
+    ['worker-power', [], 'fail', 'no other node sent requests'],
+  ])('in %s with %j: %s', (id, measured, verdict, says) => {
+    const fault = {
+      id,
+      category: 'machine',
+      victim: { machines: ['w-1'] },
+      times: { healedMs: 20_000 },
+      effectProof: { proven: true },
+    }
+
+    expect(
+      evaluateApplication({ url, replicas: [replica('w-1')] }, fault, measured, 23_500),
+    ).toMatchObject({ verdict, hit: true, says: expect.stringContaining(says) })
+  })
 })

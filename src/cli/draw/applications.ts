@@ -15,6 +15,8 @@ export const renderApplicationResults = (
     const lines = [
       `${renderVerdictSign(application.verdict, style)} ${style.palette.bold(application.url)} ${application.says}`,
     ]
+    if (application.notHit) lines.push(`    To test it, run: ${application.notHit.command}`)
+
     const results = listApplicationResults(application.url, faults)
 
     for (const { fault, result } of results) {

@@ -49,6 +49,8 @@ export interface ApplicationResult {
   verdict: 'pass' | 'fail' | 'not-evaluated'
   /** The observation: "no request failed". */
   says: string
+  /** Set if the fault took away a machine with a ready replica, or with the probed address. */
+  hit?: true
   /** The longest outage that this fault may cause. */
   limitMs: number
   /**
@@ -60,10 +62,18 @@ export interface ApplicationResult {
   causes: Cause[]
 }
 
+/** Why no fault is known to have hit an application, and the command that would. */
+export interface MissingHit {
+  because: string
+  command: string
+}
+
 /** One application during the whole drill. */
 export interface ApplicationReport extends ApplicationFacts {
   verdict: ApplicationResult['verdict']
   says: string
+  /** Set if it is `not-evaluated` only for want of a hit. That leaves the exit status as it is. */
+  notHit?: MissingHit
   /** Risks found in its objects at the start, whether or not a fault exposed them. */
   weaknesses: Cause[]
 }

@@ -8,6 +8,12 @@ import {
   findOutageCauses,
   findWeaknesses,
 } from './application-causes.js'
+import {
+  type DrillSetup,
+  findMissingHit,
+  isHitByLoss,
+  listLostMachines,
+} from './application-hits.js'
 import type {
   ApplicationFacts,
   ApplicationReport,
@@ -18,7 +24,10 @@ import type { FaultReport, ProbeResult } from './drill-report.js'
 import { formatInteger, formatMs, joinWithAnd, plural } from './format.js'
 import { checkSampleCount, recoveredBeforeRevert } from './verdict.js'
 
-type Fault = Pick<FaultReport, 'id' | 'control' | 'victim' | 'domains' | 'times' | 'effectProof'>
+type Fault = Pick<
+  FaultReport,
+  'id' | 'category' | 'control' | 'victim' | 'domains' | 'times' | 'effectProof'
+>
 type Evaluation = Pick<ApplicationResult, 'verdict' | 'says'>
 
 const evaluateOutage = (
@@ -29,9 +38,8 @@ const evaluateOutage = (
 ): Evaluation => {
   const failures = `${formatInteger(result.failed)} of ${plural(result.total, 'request')} failed`
   const outage = `${failures} during ${formatMs(result.spanMs)}`
-  const lostMachines = fault.domains
-    .filter(({ kind }) => kind === 'machine')
-    .map(({ name }) => name)
+  // A host that reboots returns before the revert, so its replicas look like a failover.
+  const rebootedMachines = fault.id.endsWith('-reboot') ? fault.victim.machines : []
 
   if (fault.control === 'must-hold') {
     return { verdict: 'not-evaluated', says: `${failures} without any fault` }
@@ -42,8 +50,8 @@ const evaluateOutage = (
   if (!recoveredBeforeRevert(fault, result)) {
     return { verdict: 'fail', says: `${outage}, until the fault was reverted` }
   }
-  if (dependsOnMachines(facts, lostMachines)) {
-    return { verdict: 'fail', says: `${outage}, until ${joinWithAnd(lostMachines)} returned` }
+  if (dependsOnMachines(facts, rebootedMachines)) {
+    return { verdict: 'fail', says: `${outage}, until ${joinWithAnd(rebootedMachines)} returned` }
   }
 
   return {
@@ -71,14 +79,20 @@ export const evaluateApplication = (
   const [result, revertResult] = measured
   const [sampleShortage] = checkSampleCount(result)
   const isDisturbed = fault.control !== 'must-hold' && measured.some(({ failed }) => failed > 0)
+  const lostMachines = fault.effectProof.proven ? listLostMachines(fault) : []
 
   const common = {
     url: facts.url,
+    ...(isHitByLoss(facts, lostMachines) ? { hit: true as const } : {}),
     limitMs,
     measured,
     causes: isDisturbed ? findCauses(facts, fault) : [],
   }
 
+  if (!result && dependsOnMachines(facts, lostMachines)) {
+    const says = 'all its replicas were lost, and no other node sent requests'
+    return { ...common, verdict: 'fail', says, causes: findCauses(facts, fault) }
+  }
   if (!result || sampleShortage) {
     return { ...common, verdict: 'not-evaluated', says: sampleShortage?.says ?? '' }
   }
@@ -135,7 +149,12 @@ export const describeWorstOutage = (
   return `${share} of its requests failed for ${formatMs(worst.spanMs)} (${worst.id})`
 }
 
-const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Evaluation => {
+const evaluateAcrossFaults = (
+  facts: ApplicationFacts,
+  faults: readonly FaultReport[],
+  setup: DrillSetup,
+): Pick<ApplicationReport, 'verdict' | 'says' | 'notHit'> => {
+  const { url } = facts
   const results = listApplicationResults(url, faults)
   const noFaultControl = results.find(({ fault }) => fault.control === 'must-hold')?.result
   if (noFaultControl && noFaultControl.verdict !== 'pass') {
@@ -162,9 +181,16 @@ const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Eval
     return { verdict: 'not-evaluated', says: `was not evaluated in ${unevaluatedIds}` }
   }
 
+  const notHit = findMissingHit(facts, faults, setup)
+  if (notHit) {
+    return { verdict: 'not-evaluated', says: `was not evaluated: ${notHit.because}`, notHit }
+  }
+
+  const hitCount = faultResults.filter(({ result }) => result.hit).length
+  const hits = hitCount > 0 ? ` (${hitCount} of them hit it)` : ''
   const faultCount = faultResults.filter(({ fault }) => fault.control === undefined).length
   const lostQuorum = faultResults.some(({ fault }) => fault.id === 'quorum-lost')
-  const scope = `${plural(faultCount, 'fault')}${lostQuorum ? ' and without a quorum' : ''}`
+  const scope = `${plural(faultCount, 'fault')}${hits}${lostQuorum ? ' and without a quorum' : ''}`
   const worst = describeWorstOutage(url, faults)
 
   return {
@@ -175,13 +201,14 @@ const evaluateAcrossFaults = (url: string, faults: readonly FaultReport[]): Eval
   }
 }
 
-/** The verdict of each application over all faults. */
+/** The verdict of each application over all faults. It passes only if one of them hit it. */
 export const evaluateApplications = (
   applications: readonly ApplicationFacts[],
   faults: readonly FaultReport[],
+  setup: DrillSetup,
 ): ApplicationReport[] =>
   applications.map((facts) => ({
     ...facts,
-    ...evaluateAcrossFaults(facts.url, faults),
+    ...evaluateAcrossFaults(facts, faults, setup),
     weaknesses: findWeaknesses(facts),
   }))

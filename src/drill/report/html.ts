@@ -24,7 +24,7 @@ const renderApplications = (report: DrillReport): Markup =>
   renderSection(
     'applications',
     'Your applications',
-    'An application passes if it serves again within the limit, while the fault is still active. Each has a lane in the timelines below.',
+    'An application passes if a fault took away one of its replicas, and it always served again within the limit, while the fault was still active. Each has a lane in the timelines below.',
     renderApplicationTable(report),
   )
 

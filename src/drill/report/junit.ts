@@ -1,4 +1,4 @@
-import type { ApplicationResult } from './application-report.js'
+import type { ApplicationReport, ApplicationResult } from './application-report.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
 import { formatMs } from './format.js'
 import { getPrimaryProbe } from './verdict.js'
@@ -103,10 +103,17 @@ const renderApplicationCase = (
   return [...lines, '    </testcase>']
 }
 
+/** Without this case, an application that no fault hit would have only cases that pass. */
+const renderMissingHitCase = ({ url, says, notHit }: ApplicationReport): string[] => [
+  `    <testcase classname="quorate.drill.application" name="${escapeXml(url)}" time="0.000">`,
+  `      <skipped message="${escapeXml(`${says}. To test it, run: ${notHit?.command}`)}"/>`,
+  '    </testcase>',
+]
+
 /** Renders the count and time attributes of a test suite. */
 const renderTotals = (
   faults: readonly FaultReport[],
-  results: readonly ApplicationResult[] = [],
+  results: readonly Pick<ApplicationResult, 'verdict'>[] = [],
 ): string => {
   const cases = [...faults, ...results]
   const failures = cases.filter(({ verdict }) => verdict === 'fail').length
@@ -124,7 +131,11 @@ const renderTotals = (
 export const renderJunitReport = (report: DrillReport): string => {
   const categories = [...new Set(report.faults.map((fault) => fault.category))]
 
-  const results = report.faults.flatMap((fault) => fault.applications ?? [])
+  const missedApplications = report.applications?.filter(({ notHit }) => notHit) ?? []
+  const results = [
+    ...missedApplications,
+    ...report.faults.flatMap((fault) => fault.applications ?? []),
+  ]
   const name = `quorate drill ${report.cluster.name}`
   const lines = [
     '<?xml version="1.0" encoding="UTF-8"?>',
@@ -148,6 +159,7 @@ export const renderJunitReport = (report: DrillReport): string => {
 
     lines.push(
       `  <testsuite name="application" ${renderTotals([], results)}>`,
+      ...missedApplications.flatMap(renderMissingHitCase),
       ...cases,
       '  </testsuite>',
     )

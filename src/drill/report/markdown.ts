@@ -61,7 +61,7 @@ const renderReasons = (fault: FaultReport): string[] => [
 ]
 
 const renderApplications = (report: DrillReport): string[] =>
-  (report.applications ?? []).flatMap(({ url, says, weaknesses }) => {
+  (report.applications ?? []).flatMap(({ url, says, notHit, weaknesses }) => {
     const rows = listApplicationResults(url, report.faults).map(({ fault, result }) => [
       escapeText(fault.title),
       verdictLabels[result.verdict],
@@ -75,6 +75,7 @@ const renderApplications = (report: DrillReport): string[] =>
       '',
       `It ${escapeText(says)}.${risks}`,
       '',
+      ...(notHit ? [`To test it, run: ${escapeText(notHit.command)}`, ''] : []),
       ...renderTable(['Fault', 'Verdict', 'Observed', 'Cause'], rows),
       '',
     ]

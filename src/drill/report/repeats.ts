@@ -25,11 +25,12 @@ const isWorse = (a: ApplicationResult, b: ApplicationResult): boolean =>
 const findWorstResult = (
   representative: ApplicationResult,
   runs: readonly FaultReport[],
-): ApplicationResult =>
-  listApplicationResults(representative.url, runs).reduce(
-    (worst, { result }) => (isWorse(result, worst) ? result : worst),
-    representative,
-  )
+): ApplicationResult => {
+  const results = listApplicationResults(representative.url, runs).map(({ result }) => result)
+  const worst = results.reduce((a, b) => (isWorse(b, a) ? b : a), representative)
+
+  return results.some(({ hit }) => hit) ? { ...worst, hit: true } : worst
+}
 
 const getSpanMs = (run: FaultReport): number => getPrimaryProbe(run)?.spanMs ?? 0
 

@@ -176,7 +176,9 @@ const buildConclusion = (
     }
   }
 
-  const [unevaluatedApplication] = filterApplications(report, 'not-evaluated')
+  const unevaluatedApplication = filterApplications(report, 'not-evaluated').find(
+    ({ notHit }) => !notHit,
+  )
   if (unevaluatedApplication) {
     return {
       tone: 'open',
@@ -241,6 +243,18 @@ const describeWriteSafety = (
   return `none of ${formatInteger(acknowledgedWrites)} acknowledged writes was lost`
 }
 
+/** A sentence for each application that the headline does not name, each after a space. */
+const describeApplications = ({ applications = [], faults }: DrillReport): string =>
+  applications
+    .filter(({ verdict, notHit }) => verdict === 'pass' || notHit)
+    .map(({ url, notHit }) => {
+      if (notHit) return ` ${url} was not evaluated.`
+
+      const worst = describeWorstOutage(url, faults)
+      return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
+    })
+    .join('')
+
 /** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
 export const summarizeReport = (report: DrillReport): Summary => {
   const drilledFaults = listNonControlFaults(report)
@@ -267,11 +281,8 @@ export const summarizeReport = (report: DrillReport): Summary => {
 
   const longest = worst ? `; ${describeLongestOutage(worst, drilledFaults)}` : ''
   const safety = describeWriteSafety(report, unsafe, acknowledgedWrites)
-  const applications = filterApplications(report, 'pass').map(({ url }) => {
-    const worst = describeWorstOutage(url, report.faults)
-    return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
-  })
-  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`
+  const applications = describeApplications(report)
+  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications}`
   const untried = controls === 'failed' ? undefined : describeUntried(report)
 
   return {

@@ -403,12 +403,12 @@ export const evaluateControls = (
 
 /**
  * Returns 0 if every fault and application passed, and 4 if a limit or invariant was violated or a
- * result is unknown.
+ * result is unknown. An application that no fault hit does not count.
  */
 export const getDrillExitStatus = ({
   faults,
   applications = [],
-}: Pick<DrillReport, 'faults' | 'applications'>): 0 | 4 =>
-  faults.length > 0 && [...faults, ...applications].every((result) => result.verdict === 'pass')
-    ? 0
-    : 4
+}: Pick<DrillReport, 'faults' | 'applications'>): 0 | 4 => {
+  const results = [...faults, ...applications.filter(({ notHit }) => !notHit)]
+  return faults.length > 0 && results.every(({ verdict }) => verdict === 'pass') ? 0 : 4
+}

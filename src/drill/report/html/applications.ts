@@ -22,9 +22,12 @@ const renderRows = (application: ApplicationReport, { faults }: DrillReport): Ma
 <td>${result.says}${renderCauses('Cause', result.causes)}</td></tr>`,
   )
 
+  const { says, notHit, weaknesses } = application
+  const advice = notHit && html`<br>To test it, run <span class="mono">${notHit.command}</span>`
+
   return html`<tr><th scope="row" class="mono">${application.url}</th>\
 <td class="w">${renderVerdict(application)}</td>\
-<td>${application.says}${renderCauses('Risk', application.weaknesses)}</td></tr>${faultRows}`
+<td>${says}${advice}${renderCauses('Risk', weaknesses)}</td></tr>${faultRows}`
 }
 
 /** Each application, followed by the faults in which its requests failed. */
