@@ -1,3 +1,4 @@
+import { checkClients } from './evaluate-clients.js'
 import { evaluateVipHolders } from './evaluate-holders.js'
 import { evaluateHistory } from './history/evaluate.js'
 import { type RecordedFault, readHistory } from './history/store.js'
@@ -119,6 +120,7 @@ export const evaluateRecordedFault = async ({
     domains: record.domains,
     ...(record.apiExpected ? { apiExpected: record.apiExpected } : {}),
     measured,
+    ...(record.limits ? { limits: record.limits } : {}),
     ...(hasOutage && planned.findings ? { explainedBy: planned.findings } : {}),
     times: getFaultTimes(record),
     effectProof: record.effectProof,
@@ -134,7 +136,8 @@ export const evaluateRecordedFault = async ({
   }
 
   const fullDraft = phases ? withApplications(draft, record, allSeries, phases) : draft
-  return withFinalVerdict(record, fullDraft, evaluateFault(draft))
+  const clientReasons = phases ? checkClients(record, series, phases) : []
+  return withFinalVerdict(record, fullDraft, evaluateFault(draft, clientReasons))
 }
 
 /** Adds the verdict and the timeline lane of each probed application. */
