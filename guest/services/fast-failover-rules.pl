@@ -164,20 +164,27 @@ sub select_pods {
     push @{ $endpoints_by_pod{ $endpoint->{pod} } }, $endpoint if is_serving_on($pod, $lost);
   }
 
-  # Clients of a headless Service address single pods. With the policy Local, a pod may be the last
-  # endpoint for its node.
+  # With the policy Local, a pod may be the last endpoint for its node.
   my $can_be_spared = sub {
     my ($endpoint) = @_;
     my $service = $services->{ $endpoint->{service} };
-    return 0 if !$service || $service->{headless} || $service->{local};
+    return 0 if !$service || $service->{local};
 
     return $keeps_endpoint{ $endpoint->{port} };
+  };
+
+  # Clients of a headless Service address single pods, so a pod that has no other Service stays.
+  my $can_leave = sub {
+    my @own = @{ $endpoints_by_pod{ $_[0] } };
+    return 0 unless all { $can_be_spared->($_) } @own;
+
+    return any { !$services->{ $_->{service} }{headless} } @own;
   };
 
   # The operator of a database may promote a standby when a pod is not ready.
   my @stateless = grep { $pods->{$_}{replicated} && !$pods->{$_}{claim} } keys %endpoints_by_pod;
 
-  return sort grep { all { $can_be_spared->($_) } @{ $endpoints_by_pod{$_} } } @stateless;
+  return sort grep { $can_leave->($_) } @stateless;
 }
 
 1;

@@ -22,9 +22,13 @@ export interface Service extends KubernetesObject {
 export interface Endpoint {
   addresses: string[]
   conditions?: { ready?: boolean }
+  nodeName?: string
+  targetRef?: { name?: string }
 }
 
 export interface EndpointSlice extends KubernetesObject {
+  addressType?: string
+  ports?: { name?: string; protocol?: string }[] | null
   endpoints?: Endpoint[] | null
 }
 

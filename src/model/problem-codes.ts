@@ -470,6 +470,7 @@ export const problemCodes = {
   'node-cannot-reach-services': 'Q5605',
   'node-under-pressure': 'Q5606',
   'fast-failover-not-running': 'Q5607',
+  'fast-failover-rejected': 'Q5608',
   'node-not-initialised': 'Q5620',
   'coredns-replicas-missing': 'Q5701',
   'coredns-disruption-budget-missing': 'Q5702',

@@ -1,5 +1,5 @@
 // Made by scripts/generate-docs. Do not edit.
-import { fastFailoverParts } from '../features/fast-failover/observe.js'
+import { fastFailoverParts } from '../features/fast-failover/observe/parts.js'
 import { hostedParts } from '../features/hosted/observe.js'
 
 export const featureParts = { ...fastFailoverParts, ...hostedParts }

@@ -2,14 +2,20 @@
 // service on each control plane does the work: guest/services/fast-failover.pl.
 
 import type { Cluster, MachineSpec, TimingName } from '../../model/cluster.js'
+import { libexec } from '../../model/managed-file.js'
 import { type OutageSpan, span } from '../../model/outage-span.js'
 
 export const fastFailoverName = 'quorate-fast-failover'
 export const fastFailoverUnit = `${fastFailoverName}.service`
 /** Of the ServiceAccount. */
 export const fastFailoverNamespace = 'kube-system'
+export const fastFailoverUser = `system:serviceaccount:${fastFailoverNamespace}:${fastFailoverName}`
+/** The service's main script. The names of its other scripts begin with this path. */
+export const fastFailoverScriptPath = `${libexec}/fast-failover`
+/** Has the service's kubeconfig, and belongs to its user. */
+export const fastFailoverDirectory = `/run/${fastFailoverName}`
 /** Exists while the service works. */
-export const fastFailoverReadyPath = `/run/${fastFailoverName}/ready`
+export const fastFailoverReadyPath = `${fastFailoverDirectory}/ready`
 
 export interface ProbeTiming {
   /** The time for a response, and from one probe to the next. */

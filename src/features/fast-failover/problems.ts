@@ -25,4 +25,22 @@ fails. If the API server is not ready, repair it first.
 To investigate:
   quorate ssh NAME -- journalctl -u quorate-fast-failover -n 20`,
   ),
+  'Q5608 fast-failover-rejected': defineCheckProblem(
+    'The API server rejects fast failover',
+    '{repair}',
+    `When a node is lost, quorate-fast-failover.service reads the Services, and sets the condition
+Ready of the node's pods to False. This check sends the same requests with the service's token, as a
+server-side dry run, for one pod of each of up to 30 Services. It changes no pod.
+
+While a request is rejected, Services use the pods of a lost node until its grace period has passed,
+as in any Kubernetes cluster. No change, upgrade or drill waits for this check.
+
+Admission policies and webhooks must let the user
+system:serviceaccount:kube-system:quorate-fast-failover update pods/status.
+
+To investigate:
+  quorate kubectl describe clusterrole,clusterrolebinding quorate-fast-failover
+  quorate kubectl get validatingadmissionpolicies
+  quorate kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations`,
+  ),
 } satisfies CodeEntries

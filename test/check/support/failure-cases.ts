@@ -1141,4 +1141,13 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
   unknownWhen('fast-failover/running', 'a control plane does not respond', (_, live) => {
     live.fastFailover?.pop()
   }),
+  falseWhen('fast-failover/write', 'Q5608', 'it is forbidden', undefined, /^no$/, (_, live) => {
+    live.fastFailoverWrite = { outcome: 'rejected', cause: 'permission', text: 'no' }
+  }),
+  unknownWhen('fast-failover/write', 'the dry run times out', (_, live) => {
+    live.fastFailoverWrite = { outcome: 'unknown', text: 'kubectl has not responded in time' }
+  }),
+  unknownWhen('fast-failover/write', 'no service is ready', (_, live) => {
+    delete live.fastFailoverWrite
+  }),
 ]

@@ -353,6 +353,7 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
     servers: controlPlanes(cluster).map((machine) => machine.name),
   })),
   fastFailover: ['cp-1', 'cp-2', 'cp-3'].map((machine) => ({ machine, state: 'ready' })),
+  fastFailoverWrite: { outcome: 'accepted', podCount: 2 },
   ...(cluster.backup
     ? {
         backups: [

@@ -1,12 +1,12 @@
-import { describe, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { predictOutages } from '../../../src/config/budget.js'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { loadCluster } from '../../../src/config/load.js'
 import { getTiming } from '../../../src/config/timing.js'
 import { predict } from '../../../src/drill/predict.js'
-import { observeFastFailover } from '../../../src/features/fast-failover/observe.js'
-import { wouldFastFailoverHelp } from '../../../src/features/fast-failover/probes.js'
+import { observeFastFailover } from '../../../src/features/fast-failover/observe/service.js'
+import { parseWriteResult } from '../../../src/features/fast-failover/observe/write.js'
 import { fastFailoverFiles } from '../../../src/features/fast-failover/render/service.js'
 import { metricsFiles } from '../../../src/features/metrics/render/services.js'
 
@@ -80,31 +80,6 @@ it('adds its outage to those that up prints', () => {
   expect(findOutage(withoutFailover)).toBeUndefined()
 })
 
-describe('a drill proposes it', () => {
-  const createPod = (kind, volumes = []) => ({
-    metadata: { ownerReferences: [{ kind, controller: true }] },
-    spec: { volumes },
-  })
-  const replicas = [createPod('ReplicaSet'), createPod('ReplicaSet')]
-  const claim = { persistentVolumeClaim: { claimName: 'data' } }
-
-  it('for stateless replicas', () => {
-    expect(wouldFastFailoverHelp(withoutFailover, { spec: {} }, replicas)).toBe(true)
-  })
-
-  it.each([
-    ['a cluster that has it', withFailover, {}, replicas],
-    ['wide-area', { ...withoutFailover, timing: 'wide-area' }, {}, replicas],
-    ['a headless Service', withoutFailover, { clusterIP: 'None' }, replicas],
-    ['a local traffic policy', withoutFailover, { externalTrafficPolicy: 'Local' }, replicas],
-    ['one replica', withoutFailover, {}, replicas.slice(1)],
-    ['a StatefulSet', withoutFailover, {}, [createPod('StatefulSet'), createPod('StatefulSet')]],
-    ['a claim', withoutFailover, {}, [...replicas, createPod('ReplicaSet', [claim])]],
-  ])('not for %s', (_, cluster, spec, pods) => {
-    expect(wouldFastFailoverHelp(cluster, { spec }, pods)).toBe(false)
-  })
-})
-
 it.each([
   ['ready\n', 'ready'],
   ['inactive\nan earlier error\n', 'stopped'],
@@ -114,4 +89,16 @@ it.each([
   const machine = { name: 'cp-1', sh: async () => ({ stdout }) }
   const facts = await observeFastFailover(machine, withFailover, { deadlineMs: 1000 })
   expect(facts.state).toBe(state)
+})
+
+const deletedPod = 'Error from server (NotFound): pods "a" not found\n'
+
+it.each([
+  ['a pod that was deleted meanwhile', 1, '2\n', deletedPod, { outcome: 'accepted', podCount: 1 }],
+  ['the only pod deleted', 1, '1\n', deletedPod, { outcome: 'unknown' }],
+  ['no pod', 0, '0\n', '', { outcome: 'unknown' }],
+  ['a timeout', 1, '2\n', 'kubectl has not responded in time\n', { outcome: 'unknown' }],
+  ['a killed script', 137, '2\n', '', { outcome: 'unknown' }],
+])('evaluates a dry run with %s', (_, exit, stdout, stderr, expected) => {
+  expect(parseWriteResult({ exit, stdout, stderr })).toMatchObject(expected)
 })

@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { isServing } from '../../../src/client/kubernetes-pod.js'
+import { createExemptionFinder } from '../../../src/features/fast-failover/probes.js'
 import { packageFile } from '../../../src/package.js'
 
 const decide = (subject, situations) =>
@@ -216,20 +218,67 @@ describe('selected pods', () => {
     expect(results.flat().length).toBeGreaterThan(200)
 
     for (const [i, { pods, services, endpoints, lost }] of samples.entries()) {
-      const isServing = (name) => pods[name].ready && !pods[name].terminating
+      const serves = (name) => pods[name].ready && !pods[name].terminating
       const isReplaceable = ({ service: name, port }) =>
-        !services[name].headless &&
         !services[name].local &&
-        endpoints.some((peer) => peer.port === port && peer.node === 'live' && isServing(peer.pod))
+        endpoints.some((peer) => peer.port === port && peer.node === 'live' && serves(peer.pod))
 
       const expected = podNames.filter((name) => {
         const { node, claim, replicated } = pods[name]
         const own = endpoints.filter((endpoint) => endpoint.pod === name)
-        const isCandidate = lost[node] && isServing(name) && replicated && !claim
-        return isCandidate && own.length > 0 && own.every(isReplaceable)
+        const isCandidate = lost[node] && serves(name) && replicated && !claim
+        const hasOrdinaryService = own.some((endpoint) => !services[endpoint.service].headless)
+        return isCandidate && hasOrdinaryService && own.every(isReplaceable)
       })
 
       expect(results[i], JSON.stringify(samples[i])).toEqual(expected)
+    }
+  })
+
+  const toObjects = ({ pods, services, endpoints }) => ({
+    pods: Object.entries(pods).map(([name, { node, ready, terminating, claim, replicated }]) => ({
+      metadata: {
+        name,
+        ...(terminating && { deletionTimestamp: '2026-01-01T00:00:00Z' }),
+        ownerReferences: [
+          { apiVersion: 'apps/v1', kind: replicated ? 'ReplicaSet' : 'Job', controller: true },
+        ],
+      },
+      spec: { nodeName: node, volumes: claim ? [{ persistentVolumeClaim: {} }] : [] },
+      status: { conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }] },
+    })),
+    services: Object.entries(services).map(([name, { headless, local }]) => ({
+      metadata: { name },
+      spec: {
+        clusterIP: headless ? 'None' : '10.96.0.2',
+        internalTrafficPolicy: local ? 'Local' : 'Cluster',
+      },
+    })),
+    slices: endpoints.map(({ pod: name, node, service: serviceName, port }) => ({
+      metadata: { labels: { 'kubernetes.io/service-name': serviceName } },
+      ports: [{ name: port }],
+      endpoints: [{ conditions: { ready: true }, nodeName: node, targetRef: { name } }],
+    })),
+  })
+
+  it('are those for which a drill finds no exemption, in generated situations', () => {
+    const samples = fc.sample(situations, { numRuns: 2000, seed: 2 }).map((situation) => ({
+      ...situation,
+      lost: toSet(['lost']),
+      live: toSet(['lost-too', 'live', 'unsure']),
+    }))
+    const results = decide('pods', samples)
+    expect(results.flat().length).toBeGreaterThan(200)
+
+    for (const [i, situation] of samples.entries()) {
+      const objects = toObjects(situation)
+      const findExemption = createExemptionFinder(objects)
+      const covered = objects.pods
+        .filter((candidate) => candidate.spec.nodeName === 'lost' && isServing(candidate))
+        .filter((candidate) => findExemption(candidate) === undefined)
+        .map(({ metadata }) => metadata.name)
+
+      expect(covered, JSON.stringify(situation)).toEqual(results[i])
     }
   })
 })

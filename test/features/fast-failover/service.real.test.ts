@@ -1,8 +1,18 @@
 import { spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { findBundle } from '../../../src/bundle/ready.js'
 import { isReady } from '../../../src/client/kubernetes-object.js'
 import { defaults } from '../../../src/config/defaults.js'
+import { testFastFailoverWrite } from '../../../src/features/fast-failover/observe/write.js'
+import {
+  createExemptionFinder,
+  readServiceObjects,
+} from '../../../src/features/fast-failover/probes.js'
+import { fastFailoverObjects } from '../../../src/features/fast-failover/render/access.js'
+import { runProcess } from '../../../src/machine/process.js'
+import { packageFile } from '../../../src/package.js'
 import {
   dropProbes,
   getNodeAddress,
@@ -16,7 +26,10 @@ const podsPath = `/api/v1/namespaces/${namespace}/pods`
 
 const claim = { name: 'data', persistentVolumeClaim: { claimName: 'data' } }
 
-/** Each has a Service, and by default a ready pod of a ReplicaSet on `lost` and on `live`. */
+/**
+ * Each has a Service, and by default a ready pod of a ReplicaSet on `lost` and on `live`.
+ * `headlessFor` adds a headless Service for its pods on these nodes.
+ */
 const applications = {
   deployment: {},
   'daemon-set': { owner: 'DaemonSet' },
@@ -24,6 +37,8 @@ const applications = {
   'no-owner': { owner: null },
   claim: { pod: { volumes: [claim] } },
   headless: { service: { clusterIP: 'None' } },
+  monitored: { headlessFor: ['lost', 'live'] },
+  'last-of-headless': { headlessFor: ['lost'] },
   'internal-local': { service: { internalTrafficPolicy: 'Local' } },
   'external-local': { service: { type: 'NodePort', externalTrafficPolicy: 'Local' } },
   'last-endpoint': { nodes: ['lost'] },
@@ -70,23 +85,27 @@ describe.skipIf(!bundle)('the service with a real API server', () => {
       })),
     })
 
+  const createService = async (name, fields, pods) => {
+    const spec = { ports: [{ port: 80 }], ...fields }
+    const metadata = { name, namespace }
+    await service.server.client.create({ apiVersion: 'v1', kind: 'Service', metadata, spec })
+    await createSlice(name, name, pods)
+  }
+
   beforeAll(async () => {
     service = await startLocalService(bundle.binaries, ['lost', 'live'])
 
     for (const [name, options] of Object.entries(applications)) {
-      const { nodes = ['lost', 'live'], deleted } = options
-      const spec = { ports: [{ port: 80 }], ...options.service }
-      const metadata = { name, namespace }
-      await service.server.client.create({ apiVersion: 'v1', kind: 'Service', metadata, spec })
-
+      const { nodes = ['lost', 'live'], deleted, headlessFor } = options
       for (const node of nodes.filter((candidate) => candidate !== deleted)) {
         await createPod(`${name}-${node}`, node, options)
       }
-      await createSlice(
-        name,
-        name,
-        nodes.map((node) => [`${name}-${node}`, node]),
-      )
+
+      const listPods = (nodeNames) => nodeNames.map((node) => [`${name}-${node}`, node])
+      await createService(name, options.service, listPods(nodes))
+      if (headlessFor) {
+        await createService(`${name}-metrics`, { clusterIP: 'None' }, listPods(headlessFor))
+      }
     }
 
     // Users can write their own EndpointSlices.
@@ -98,6 +117,145 @@ describe.skipIf(!bundle)('the service with a real API server', () => {
   }, 180_000)
 
   afterAll(() => service?.stop())
+
+  it('tells a drill why each of the other pods is exempt', async () => {
+    const objects = await readServiceObjects(service.server.client, namespace)
+    const findExemption = createExemptionFinder(objects)
+    const reasons = objects.pods
+      .filter(({ spec }) => spec.nodeName === 'lost')
+      .map((pod) => [pod.metadata.name.replace(/-lost$/, ''), findExemption(pod)])
+
+    const isLast = (name) => `its Service ${name} has no ready pod on another node`
+    expect(Object.fromEntries(reasons)).toStrictEqual({
+      deployment: undefined,
+      'daemon-set': undefined,
+      monitored: undefined,
+      'stateful-set': expect.stringContaining('its controller is of the kind StatefulSet'),
+      'no-owner': 'no ReplicaSet or DaemonSet controls it',
+      claim: 'it has a PersistentVolumeClaim',
+      headless: 'it is in no Service with a cluster IP',
+      'last-of-headless': isLast('last-of-headless-metrics'),
+      'internal-local': 'its Service internal-local has the traffic policy Local',
+      'external-local': 'its Service external-local has the traffic policy Local',
+      'last-endpoint': isLast('last-endpoint'),
+      'outdated-slice': isLast('outdated-slice'),
+      'deleted-peer': isLast('deleted-peer'),
+    })
+  })
+
+  describe('the dry run of its write', () => {
+    const machine = {
+      sh: (stdin, options) => {
+        const env = { PATH: `${dirname(bundle.binaries.kubectl)}:${process.env.PATH}` }
+        return runProcess(['sh'], { ...options, stdin, env })
+      },
+    }
+    const testWrite = () =>
+      testFastFailoverWrite(machine, undefined, {
+        service: packageFile('guest/services/fast-failover'),
+        directory: service.directory,
+      })
+
+    // The API server needs a moment to notice new roles, policies and webhooks.
+    const expectWrite = (expected) =>
+      vi.waitFor(async () => expect(await testWrite()).toMatchObject(expected), { timeout: 20_000 })
+
+    const withObjects = async (objects, expected) => {
+      const { client } = service.server
+      for (const object of objects) await client.apply(object)
+      try {
+        await expectWrite(expected)
+      } finally {
+        for (const object of objects) await client.delete(await client.getObjectPath(object))
+      }
+      await expectWrite({ outcome: 'accepted' })
+    }
+
+    const apiVersion = 'admissionregistration.k8s.io/v1'
+    const metadata = { name: 'owner' }
+    const rules = [
+      { apiGroups: [''], apiVersions: ['v1'], operations: ['UPDATE'], resources: ['pods/status'] },
+    ]
+    const denyUnless = (expression) => [
+      {
+        apiVersion,
+        kind: 'ValidatingAdmissionPolicy',
+        metadata,
+        spec: {
+          matchConstraints: { resourceRules: rules },
+          validations: [{ expression, message: 'hands off' }],
+        },
+      },
+      {
+        apiVersion,
+        kind: 'ValidatingAdmissionPolicyBinding',
+        metadata,
+        spec: { policyName: metadata.name, validationActions: ['Deny'] },
+      },
+    ]
+
+    it('is accepted, changes no pod, and leaves no file', async () => {
+      const listPods = async () => (await service.server.client.list(podsPath)).items
+      const [pods, files] = [await listPods(), readdirSync(service.directory)]
+
+      expect(await testWrite()).toEqual({ outcome: 'accepted', podCount: expect.any(Number) })
+      expect(await listPods()).toEqual(pods)
+      expect(readdirSync(service.directory)).toEqual(files)
+    })
+
+    it.each([
+      ['all pods', 'false'],
+      ['one application', "!object.metadata.name.startsWith('monitored')"],
+    ])('quotes a policy that denies it for %s', (_, expression) =>
+      withObjects(denyUnless(expression), {
+        outcome: 'rejected',
+        cause: 'admission',
+        text: expect.stringMatching(/ValidatingAdmissionPolicy 'owner'.*hands off$/),
+      }),
+    )
+
+    it('ignores a policy that only protects exempt pods', async () => {
+      const { client } = service.server
+      const objects = denyUnless("!object.metadata.name.startsWith('stateful-set')")
+      for (const object of objects) await client.apply(object)
+
+      const write = () => client.patch(`${podsPath}/stateful-set-lost/status`, {})
+      await vi.waitFor(() => expect(write()).rejects.toThrow(), { timeout: 20_000 })
+      await withObjects(objects, { outcome: 'accepted' })
+    })
+
+    it('quotes a webhook that cannot be called', () => {
+      const webhook = {
+        name: 'owner.example.com',
+        rules,
+        // The call fails, because the webhook has no caBundle.
+        clientConfig: { url: `https://127.0.0.1:${service.server.port}/` },
+        admissionReviewVersions: ['v1'],
+        sideEffects: 'None',
+      }
+
+      return withObjects(
+        [{ apiVersion, kind: 'ValidatingWebhookConfiguration', metadata, webhooks: [webhook] }],
+        { cause: 'webhook', text: expect.stringContaining('"owner.example.com"') },
+      )
+    })
+
+    it.each(['services', 'endpointslices', 'pods', 'pods/status'])(
+      'quotes the missing permission for %s',
+      async (resource) => {
+        const { client } = service.server
+        const role = fastFailoverObjects().find(({ kind }) => kind === 'ClusterRole')
+        const otherRules = role.rules.filter(({ resources }) => !resources.includes(resource))
+
+        await client.apply({ ...role, rules: otherRules })
+        await expectWrite({
+          cause: 'permission',
+          text: expect.stringContaining(`resource "${resource}"`),
+        }).finally(() => client.apply(role))
+        await expectWrite({ outcome: 'accepted' })
+      },
+    )
+  })
 
   it('marks only the stateless pods of a lost node whose Services keep an endpoint', async () => {
     const { client } = service.server
@@ -117,6 +275,7 @@ describe.skipIf(!bundle)('the service with a real API server', () => {
     expect(unreadyPods.map(({ metadata }) => metadata.name)).toEqual([
       'daemon-set-lost',
       'deployment-lost',
+      'monitored-lost',
       'outdated-slice-live',
     ])
     expect(unreadyPods[0].status.conditions).toMatchObject([

@@ -5,7 +5,7 @@ import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { isReady } from '../../../client/kubernetes-object.js'
 import type { LivePod, Pod } from '../../../client/kubernetes-pod.js'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../client/kubernetes-storage.js'
-import { wouldFastFailoverHelp } from '../../../features/fast-failover/probes.js'
+import { observeFailoverCoverage } from '../../../features/fast-failover/probes.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
 import { formatServiceName, type LocatedProbe } from './locate.js'
@@ -46,6 +46,7 @@ const observeReplica = async (
   client: KubernetesClient,
   cluster: Cluster,
   pod: LivePod,
+  failoverExemption: string | undefined,
 ): Promise<Replica> => {
   const { nodeName: machine, containers } = pod.spec
   const zone = cluster.machines.find(({ name }) => name === machine)?.zone
@@ -63,6 +64,7 @@ const observeReplica = async (
     state: waitingReason ?? pod.status?.phase ?? 'Unknown',
     hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe !== undefined),
     ...(localVolume === undefined ? {} : { localVolume }),
+    ...(failoverExemption === undefined ? {} : { failoverExemption }),
   }
 }
 
@@ -94,8 +96,10 @@ export const observeApplication = async (
   )
 
   const pods = items.filter(isAlive)
-  const replicas = await Promise.all(pods.map((pod) => observeReplica(client, cluster, pod)))
-  const lacksFastFailover = wouldFastFailoverHelp(cluster, service, pods)
+  const { exemptions, lacksFastFailover } = await observeFailoverCoverage(client, cluster, pods)
+  const replicas = await Promise.all(
+    pods.map((pod) => observeReplica(client, cluster, pod, exemptions.get(pod))),
+  )
 
   return { ...facts, replicas, ...(lacksFastFailover ? { lacksFastFailover } : {}) }
 }

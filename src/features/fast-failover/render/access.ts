@@ -2,7 +2,11 @@
 
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { grantRole, rbacRule, renderRole } from '../../addons/render/addon.js'
-import { fastFailoverName as name, fastFailoverNamespace as namespace } from '../model.js'
+import {
+  fastFailoverUser,
+  fastFailoverName as name,
+  fastFailoverNamespace as namespace,
+} from '../model.js'
 
 const account: KubernetesObject = {
   apiVersion: 'v1',
@@ -61,7 +65,7 @@ const policy: KubernetesObject = {
     matchConditions: [
       {
         name: 'is-fast-failover',
-        expression: `request.userInfo.username == 'system:serviceaccount:${namespace}:${name}'`,
+        expression: `request.userInfo.username == '${fastFailoverUser}'`,
       },
     ],
     validations: [

@@ -7,7 +7,7 @@ import {
   nodes,
   workers,
 } from '../../../model/cluster.js'
-import { caPath, libexec, type ManagedFile } from '../../../model/managed-file.js'
+import { caPath, type ManagedFile } from '../../../model/managed-file.js'
 import { kubeletPort } from '../../../model/node.js'
 import type { Timing } from '../../../model/timing.js'
 import { guestFile } from '../../../package.js'
@@ -17,12 +17,12 @@ import {
   fastFailoverNamespace,
   fastFailoverUnit,
   findProbeTiming,
+  fastFailoverScriptPath as mainPath,
   type ProbeTiming,
   runsFastFailover,
 } from '../model.js'
 
-const mainPath = `${libexec}/fast-failover`
-const loginPath = `${libexec}/fast-failover-login`
+const loginPath = `${mainPath}-login`
 const unitPath = `/etc/systemd/system/${fastFailoverUnit}`
 
 /** Maps the installed scripts to their sources in guest/services. */

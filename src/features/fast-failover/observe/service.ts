@@ -1,22 +1,14 @@
-import { fallBackTo } from '../../base/trace.js'
-import { guestScript } from '../../machine/guest-script.js'
-import type { Machine } from '../../machine/machine.js'
-import { type Cluster, controlPlanes } from '../../model/cluster.js'
-import { listPublicNames, parseLogLine } from '../../observe/components/log-line.js'
-import type { FeaturePart } from '../../observe/parts.js'
-import { fastFailoverReadyPath, fastFailoverUnit } from './model.js'
+import { guestScript } from '../../../machine/guest-script.js'
+import type { Machine } from '../../../machine/machine.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { listPublicNames, parseLogLine } from '../../../observe/components/log-line.js'
+import { fastFailoverReadyPath, fastFailoverUnit } from '../model.js'
 
 /** The fast failover service of a control plane that responds. */
 export interface FastFailoverFacts {
   machine: string
   /** `ready` if the service works, and otherwise why not. Contains no secrets. */
   state: string
-}
-
-declare module '../../observe/live.js' {
-  interface Live {
-    fastFailover?: FastFailoverFacts[]
-  }
 }
 
 /** Throws if the machine does not respond. */
@@ -41,17 +33,3 @@ export const observeFastFailover = async (
   const { text } = parseLogLine(logLine, listPublicNames(cluster))
   return { machine: machine.name, state: text ? `does not start: ${text}` : 'starting' }
 }
-
-export const fastFailoverParts = {
-  'fast-failover': {
-    collect: async (ctx) => {
-      const requests = controlPlanes(ctx.cluster).map(({ name }) =>
-        observeFastFailover(ctx.fleet.machine(name), ctx.cluster, ctx).catch(fallBackTo([])),
-      )
-
-      return { fastFailover: (await Promise.all(requests)).flat() }
-    },
-    spacing: 2,
-    watchEveryMs: 15_000,
-  },
-} satisfies Record<string, FeaturePart>
