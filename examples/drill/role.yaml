@@ -29,8 +29,9 @@ rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch] }
   # For --probe, and to show what each fault takes down.
   - { apiGroups: [''], resources: [services, persistentvolumeclaims, persistentvolumes], verbs: [get, list] }
+  # To tell a workload that has lost a replica from one that was scaled down.
+  - { apiGroups: [apps], resources: [daemonsets, deployments, replicasets, statefulsets], verbs: [list] }
   # Only to show what each fault takes down.
-  - { apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list] }
   - { apiGroups: [admissionregistration.k8s.io], resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations], verbs: [list] }
   - { apiGroups: [apiregistration.k8s.io], resources: [apiservices], verbs: [list] }

@@ -21,7 +21,8 @@ export const withPower = (
   }
 
   const { powerSwitch } = access
-  if (!powerSwitch) return { ...environment, undoOpenFaults }
+  const checkedEnvironment = { ...withWorkloadCheck(environment, client), undoOpenFaults }
+  if (!powerSwitch) return checkedEnvironment
 
   const open: DrillEnvironment['open'] = async (spec, victims, options) => {
     if (spec.mechanism.kind !== 'power') return environment.open(spec, victims, options)
@@ -30,5 +31,5 @@ export const withPower = (
     return new PowerFault(access, powerSwitch, names, options.signal)
   }
 
-  return { ...withWorkloadCheck(environment, client), hasPowerSwitch: true, open, undoOpenFaults }
+  return { ...checkedEnvironment, hasPowerSwitch: true, open }
 }

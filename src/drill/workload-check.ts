@@ -1,56 +1,61 @@
-// A power loss terminates the pods of every application on the machine, whether or not it is
-// probed. The next one must wait until they are back, or it could take their last replica.
+// A fault can take the pods of any application, whether or not it is probed. The cluster has not
+// recovered until they are back, and the next fault could take their last replica.
 
 import { monotonicMs } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
-import { groupBy } from '../base/group-by.js'
-import type { KubernetesClient } from '../client/kubernetes.js'
+import { discardError } from '../base/trace.js'
+import { ApiError, type KubernetesClient } from '../client/kubernetes.js'
 import type { Node } from '../client/kubernetes-node.js'
-import { isReady } from '../client/kubernetes-object.js'
+import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
+  getApplicationRef,
   isPodTerminating,
   type Pod,
   podName,
 } from '../client/kubernetes-pod.js'
 import type { CheckResult } from '../model/check.js'
 import type { DrillEnvironment } from './environment.js'
+import {
+  listMissingReplicas,
+  type NodeState,
+  type Replica,
+  type WorkloadSnapshot,
+} from './missing-replicas.js'
 import { plural } from './report/format.js'
 import { pollChecks, toCheckResult } from './simple-checks.js'
 
-export interface Replica {
-  name: string
-  workload: string
-  isReady: boolean
-  containerIds: string
-  /** Of its node. */
-  bootId: string | undefined
+interface Owner extends KubernetesObject {
+  spec?: { replicas?: unknown }
+  status?: { desiredNumberScheduled?: number }
 }
 
 /** Long, because each attempt lists all pods. */
 const pollIntervalMs = 3000
+const deadlineMs = 10_000
 
-const readReplicas = async (client: KubernetesClient): Promise<Replica[]> => {
-  const deadlineMs = 10_000
-  const { items: nodes } = await client.list<Node>('/api/v1/nodes', { deadlineMs })
-  const bootIds = new Map(
-    nodes.map(({ metadata, status }) => [metadata.name, status?.nodeInfo?.bootID]),
-  )
+const toNodeState = ({ status }: Node): NodeState => ({
+  bootId: status?.nodeInfo?.bootID,
+  readyChangedAt: status?.conditions?.find(({ type }) => type === 'Ready')?.lastTransitionTime,
+})
 
-  const toReplica = (pod: Pod): Replica | undefined => {
-    if (isPodTerminating(pod) || pod.metadata.namespace?.startsWith('quorate-drill'))
-      return undefined
+const toReplica = (pod: Pod): Replica | undefined => {
+  if (isPodTerminating(pod) || pod.metadata.namespace?.startsWith('quorate-drill')) return undefined
 
-    return {
-      name: podName(pod),
-      workload: getApplicationName(pod),
-      isReady: isReady(pod),
-      containerIds: (pod.status?.containerStatuses ?? [])
-        .map(({ containerID }) => containerID)
-        .join(),
-      bootId: bootIds.get(pod.spec?.nodeName ?? ''),
-    }
+  return {
+    name: podName(pod),
+    workload: getApplicationName(pod),
+    owner: getApplicationRef(pod),
+    isReady: isReady(pod),
+    containerIds: (pod.status?.containerStatuses ?? [])
+      .map(({ containerID }) => containerID)
+      .join(),
+    node: pod.spec?.nodeName ?? '',
   }
+}
+
+const readSnapshot = async (client: KubernetesClient): Promise<WorkloadSnapshot> => {
+  const { items: nodes } = await client.list<Node>('/api/v1/nodes', { deadlineMs })
 
   const fieldSelector = 'spec.restartPolicy=Always,status.phase!=Succeeded,status.phase!=Failed'
   const { items } = await client.list<Replica | undefined>('/api/v1/pods', {
@@ -59,36 +64,37 @@ const readReplicas = async (client: KubernetesClient): Promise<Replica[]> => {
     transform: toReplica,
   })
 
-  return items.filter((replica) => replica !== undefined)
+  return {
+    replicas: items.filter((replica) => replica !== undefined),
+    nodes: new Map(nodes.map((node) => [node.metadata.name, toNodeState(node)])),
+  }
 }
 
-/**
- * The pods that keep a workload from having as many ready replicas as before. What was broken
- * before, or has been scaled down, does not count.
- */
-export const listMissingReplicas = (
-  before: readonly Replica[],
-  now: readonly Replica[],
-): string[] => {
-  const previousPods = new Map(before.map((replica) => [replica.name, replica]))
-  const readyBefore = groupBy(
-    before.filter((replica) => replica.isReady),
-    ({ workload }) => workload,
-  )
+/** Uses `list`, because examples/drill/role.yaml does not grant `get`. */
+const readWantedReplicas = async (
+  client: KubernetesClient,
+  reference: KubernetesObject,
+): Promise<number | undefined> => {
+  if (reference.kind === 'Pod') return undefined
 
-  // After a quick reboot, a pod keeps its previous status until the kubelet has updated it.
-  const isOutdated = ({ name, bootId, containerIds }: Replica): boolean => {
-    const previous = previousPods.get(name)
-    return previous?.containerIds === containerIds && previous.bootId !== bootId
+  try {
+    const path = await client.getObjectPath(reference, { deadlineMs })
+    const { items } = await client.list<Owner>(path.slice(0, path.lastIndexOf('/')), {
+      deadlineMs,
+      fieldSelector: `metadata.name=${reference.metadata.name}`,
+    })
+
+    const [owner] = items
+    if (!owner || owner.metadata.deletionTimestamp) return 0
+
+    const replicas = owner.spec?.replicas
+    return typeof replicas === 'number' ? replicas : owner.status?.desiredNumberScheduled
+  } catch (error) {
+    if (!(error instanceof ApiError) || ![403, 404].includes(error.status)) throw error
+
+    discardError(error)
+    return error.status === 404 ? 0 : undefined
   }
-
-  return [...groupBy(now, ({ workload }) => workload)].flatMap(([workload, replicas]) => {
-    const unready = replicas.filter((replica) => !replica.isReady || isOutdated(replica))
-    const hasRecovered =
-      replicas.length - unready.length >= (readyBefore.get(workload)?.length ?? 0)
-
-    return hasRecovered ? [] : unready.map(({ name }) => name)
-  })
 }
 
 /** Adds the check `workloads/recovered`, which compares with the last time that it passed. */
@@ -97,17 +103,18 @@ export const withWorkloadCheck = (
   client: KubernetesClient,
 ): DrillEnvironment => {
   const check = { id: 'workloads/recovered', claim: 'every workload has its ready replicas back' }
-  let baseline: Replica[] = []
+  let baseline: WorkloadSnapshot = { replicas: [], nodes: new Map() }
 
   const checkWorkloads = async (): Promise<CheckResult[]> => {
     try {
-      const replicas = await readReplicas(client)
-      const failures = listMissingReplicas(baseline, replicas).map(
-        (name) => `pod ${name} is not ready`,
+      const snapshot = await readSnapshot(client)
+      const failures = await listMissingReplicas(baseline, snapshot, (owner) =>
+        readWantedReplicas(client, owner),
       )
-      if (failures.length === 0) baseline = replicas
+      if (failures.length === 0) baseline = snapshot
 
-      return [toCheckResult({ ...check, evidence: plural(replicas.length, 'pod') }, failures)]
+      const evidence = plural(snapshot.replicas.length, 'pod')
+      return [toCheckResult({ ...check, evidence }, failures)]
     } catch (error) {
       return [{ ...check, verdict: 'Unknown', evidence: describeError(error) }]
     }
@@ -121,9 +128,9 @@ export const withWorkloadCheck = (
       ...(await environment.check(only)),
       ...(only ? [] : await checkWorkloads()),
     ],
-    waitForChecks: async (deadlineMs, signal, tolerated) => {
-      const endMs = monotonicMs() + deadlineMs
-      const cluster = await environment.waitForChecks(deadlineMs, signal, tolerated)
+    waitForChecks: async (withinMs, signal, tolerated) => {
+      const endMs = monotonicMs() + withinMs
+      const cluster = await environment.waitForChecks(withinMs, signal, tolerated)
       const workloads = await waitForWorkloads(endMs - monotonicMs(), signal, tolerated)
 
       return { ok: cluster.ok && workloads.ok, results: [...cluster.results, ...workloads.results] }

@@ -23,6 +23,7 @@ import { listDnsNodes } from '../../drill/probes/samplers/roles.js'
 import { generateRunId, getDrillNamespace } from '../../drill/probes/start-clients.js'
 import { startMeasurement } from '../../drill/probes/start-measurement.js'
 import { withPower } from '../../drill/with-power.js'
+import { withWorkloadCheck } from '../../drill/workload-check.js'
 import { compareStores } from '../../etcd/hashes.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
@@ -190,6 +191,6 @@ export const buildDrillEnvironment = async (
   }
 
   return lab
-    ? environment
+    ? withWorkloadCheck(environment, connections.endpoint)
     : withPower(environment, getHostsPower(scope, request), connections.endpoint)
 }
