@@ -14,6 +14,7 @@ import type { FaultRecord, PlannedFault } from './record.js'
 import type { Recording } from './recording.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type { FaultReport, Redundancy } from './report/drill-report.js'
+import { listLongerOutages } from './report/other-clients.js'
 import { getPrimaryProbe } from './report/verdict.js'
 import { FaultRun } from './run-fault.js'
 
@@ -165,6 +166,7 @@ const drillFault = async (
     fault: planned.id,
     title,
     role,
+    ...(planned.control ? { isControl: true } : {}),
     victims,
     predictedMs: predicted.worstMs,
   })
@@ -211,6 +213,7 @@ const buildDoneEvent = (
   durationMs: number,
 ): Parameters<Emit>[0] => {
   const probe = getPrimaryProbe(report)
+  const others = listLongerOutages(report).map(({ probe, spanMs }) => ({ probe, spanMs }))
   const applications = report.applications?.map(({ url, verdict, says }) => ({
     url,
     verdict,
@@ -223,11 +226,13 @@ const buildDoneEvent = (
     of: total,
     fault: report.id,
     title: report.title,
+    ...(report.control ? { isControl: true } : {}),
     victims: report.victim.machines,
     verdict: report.verdict,
     probe: probe?.probe ?? report.predicted.probe,
     spanMs: probe?.spanMs ?? 0,
     longestMs: probe?.longestMs ?? 0,
+    ...(others.length > 0 ? { others } : {}),
     predictedMs: report.predicted.worstMs,
     redundancyMs: report.redundancy.tookMs ?? null,
     safety: report.safety.verdict,

@@ -37,7 +37,8 @@ const checkRecovery = (series: Series, { toMs }: PhaseTimes): Reason | undefined
   const lastSample = series.samples.findLast((sample) => !sample.void)
   if (lastSample?.ok !== false || !isFailingAt(series, toMs)) return undefined
 
-  return { kind: 'service-never-returned', says: `${series.probe}: service did not recover` }
+  const client = series.probe
+  return { kind: 'service-never-returned', says: `${client}: service did not recover`, client }
 }
 
 const checkDuringFault = (
@@ -55,16 +56,20 @@ const checkDuringFault = (
   const measure = repeats ? 'without a success' : 'from first to last failure'
   const outage = `${series.probe}: ${formatMs(outageMs)} ${measure}`
 
-  if (outageMs > limitMs + result.uncertaintyMs) {
-    const isReported = typeof budgets[ipv4Client] === 'number'
-    return isReported
-      ? undefined
-      : { kind: 'outage-over-budget', says: `${outage}, limit ${formatMs(limitMs)}` }
+  const isOverLimit = outageMs > limitMs + result.uncertaintyMs
+
+  // A limit that is longer than the fault must not pass a client that never failed over. But if the
+  // drill gave up on a client that was partly served, the failover may only have been late.
+  const lastedUntilRevert = !repeats && isFailingAt(series, phases.healedMs ?? phases.toMs)
+  const wasPartlyServed = result.longestMs < result.spanMs / 2
+  if (lastedUntilRevert && !(isOverLimit && wasPartlyServed)) {
+    const says = `${outage}, until the fault was reverted`
+    return { kind: 'service-never-returned', says, client: series.probe }
   }
 
-  // A limit that is longer than the fault would otherwise pass a client that never failed over.
-  return !repeats && isFailingAt(series, phases.healedMs ?? phases.toMs)
-    ? { kind: 'service-never-returned', says: `${outage}, until the fault was reverted` }
+  const isReported = typeof budgets[ipv4Client] === 'number'
+  return isOverLimit && !isReported
+    ? { kind: 'outage-over-budget', says: `${outage}, limit ${formatMs(limitMs)}` }
     : undefined
 }
 
@@ -94,16 +99,26 @@ const checkSamples = (
   { brokenMs, healedMs, toMs }: PhaseTimes,
   limitMs: number | null,
 ): Reason | undefined => {
-  const [fromMs, untilMs] = limitMs === null ? [0, toMs] : [brokenMs, healedMs ?? toMs]
-  const hasSamples = series
-    .flatMap(({ samples }) => samples)
-    .some(
-      (sample) =>
-        sample.atMs >= fromMs && sample.atMs < untilMs && !(sample.void && limitMs !== null),
-    )
-  if (hasSamples) return undefined
+  const kind = 'too-few-samples'
+  const allSamples = series.flatMap(({ samples }) => samples)
+  if (limitMs === null) {
+    return allSamples.length > 0 ? undefined : { kind, says: `${client} has no samples` }
+  }
 
-  return { kind: 'too-few-samples', says: `${client} has no samples, so its limit was not tested` }
+  const revertMs = healedMs ?? toMs
+  const samples = allSamples.filter(({ atMs }) => atMs >= brokenMs && atMs < revertMs)
+  if (samples.every((sample) => sample.void)) {
+    const cause = samples.at(-1)?.why
+    const says = `${client} has no samples${cause ? ` (${cause})` : ''}, so its limit was not tested`
+    return { kind, says }
+  }
+
+  // A sender that stops hides the failures of that time.
+  const times = [brokenMs, ...samples.map(({ atMs }) => atMs).sort((a, b) => a - b), revertMs]
+  const gapMs = times.reduce((max, atMs, i) => Math.max(max, atMs - (times[i - 1] ?? atMs)), 0)
+  if (gapMs <= Math.max(maxResultDelayMs, (revertMs - brokenMs) / 2)) return undefined
+
+  return { kind, says: `${client} has no samples for ${formatMs(gapMs)} of the fault` }
 }
 
 const checkClient = (

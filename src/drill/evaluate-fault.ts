@@ -19,6 +19,7 @@ import {
 import { buildEmptyFaultReport, type FaultRecord, readFaultRecord, readSamples } from './record.js'
 import { evaluateApplication } from './report/application-verdict.js'
 import type { FaultReport, FaultTimes, Reason, Timeline } from './report/drill-report.js'
+import { joinWithAnd } from './report/format.js'
 import { evaluateFault, getPrimaryProbe, type UnevaluatedFault } from './report/verdict.js'
 
 /** Undefined if the fault was never injected, or if its measurement did not finish. */
@@ -136,8 +137,26 @@ export const evaluateRecordedFault = async ({
   }
 
   const fullDraft = phases ? withApplications(draft, record, allSeries, phases) : draft
-  const clientReasons = phases ? checkClients(record, series, phases) : []
-  return withFinalVerdict(record, fullDraft, evaluateFault(draft, clientReasons))
+  const reasons = phases ? [...checkClients(record, series, phases), ...listBlindSpots(record)] : []
+  return withFinalVerdict(record, fullDraft, evaluateFault(draft, reasons))
+}
+
+/** What the drill could not see, so that the absence of a violation there means nothing. */
+const listBlindSpots = ({ mayHold, owners, unwatched, unread }: FaultRecord): Reason[] => {
+  const reasons: Reason[] = []
+  if (unwatched) {
+    const says = `it is unknown whether ${joinWithAnd(unwatched)} held the virtual IP`
+    reasons.push({ kind: 'virtual-ip-unknown', says })
+  } else if (mayHold.length > 0 && owners.length === 0) {
+    reasons.push({ kind: 'virtual-ip-unknown', says: 'no holder of the virtual IP was seen' })
+  }
+
+  if (unread) {
+    const says = `the written data could not be read from ${joinWithAnd(unread)}`
+    reasons.push({ kind: 'safety-unknown', says })
+  }
+
+  return reasons
 }
 
 /** Adds the verdict and the timeline lane of each probed application. */

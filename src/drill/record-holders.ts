@@ -54,6 +54,13 @@ export const recordHolders = async (
     record.owners = holderIntervals.filter(overlapsPeriod)
   }
 
+  const { brokenMs = fromMs, healedMs = untilMs } = record.moments
+  const unwatched = samplingGaps
+    .filter((gap) => gap.fromMs <= brokenMs && gap.toMs >= healedMs)
+    .map(({ label }) => label)
+    .filter((name) => record.mayHold.includes(name) && !record.victims.includes(name))
+  if (unwatched.length > 0) record.unwatched = unwatched
+
   if (record.oneHolder) {
     record.oneHolder.unseen = samplingGaps.filter(
       (interval) => overlapsPeriod(interval) && record.mayHold.includes(interval.label),

@@ -150,6 +150,10 @@ export interface FaultRecord {
   redundancy: Redundancy
   /** Which machine held the virtual IP, and when. */
   owners: Interval[]
+  /** Machines that may hold the virtual IP, were not victims, and reported nothing in the fault. */
+  unwatched?: string[]
+  /** The API servers and etcd members from which the written data could not be read at the end. */
+  unread?: string[]
   /** Machines that may hold the virtual IP. Empty without a virtual IP. */
   mayHold: string[]
   leaders: { name: string; intervals: Interval[] }[]

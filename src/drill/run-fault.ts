@@ -389,6 +389,7 @@ export class FaultRun {
     for (const finalState of finals) await this.recorder.final(finalState)
     if (missing.length > 0) {
       this.record.notes.push(`could not be read at the end: ${missing.join(', ')}`)
+      this.record.unread = missing
     }
 
     await this.recorder.hashes(await this.environment.hashes(signal))

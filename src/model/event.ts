@@ -95,6 +95,8 @@ export type EventBody =
       fault: string
       title: string
       role: string
+      /** Set for an experiment that tests the drill itself. `n` and `of` count these too. */
+      isControl?: true
       victims: string[]
       predictedMs: number | null
     }
@@ -105,6 +107,7 @@ export type EventBody =
       of: number
       fault: string
       title: string
+      isControl?: true
       victims: string[]
       verdict: 'pass' | 'fail' | 'not-evaluated'
       /** Class of clients that was measured. */
@@ -113,6 +116,8 @@ export type EventBody =
       spanMs: number
       /** The longest uninterrupted run of failed requests. */
       longestMs: number
+      /** Other clients whose outage was at least a second longer, the longest first. */
+      others?: { probe: string; spanMs: number }[]
       predictedMs: number | null
       /**
        * From reverting the fault until all checks passed. null = they did not, or were not awaited.

@@ -109,10 +109,11 @@ export const eventTable: EventTable = {
     when: 'A drill starts its next fault.',
     fields: {
       n: 'number of the fault, from 1',
-      of: 'number of faults',
+      of: 'number of faults, including controls and repetitions',
       fault: 'id of the fault: `etcd-leader-kill`',
       title: 'description of the fault',
       role: 'role of the target',
+      isControl: '`true` for an experiment that tests the drill itself; otherwise absent',
       victims: 'machines that have this role now',
       predictedMs: 'longest expected outage; null = no limit',
     },
@@ -129,14 +130,17 @@ export const eventTable: EventTable = {
     when: 'A fault was tested and evaluated.',
     fields: {
       n: 'as in `drill.fault.started`',
-      of: 'number of faults',
+      of: 'as in `drill.fault.started`',
       fault: 'id of the fault',
       title: 'description of the fault',
+      isControl: 'as in `drill.fault.started`',
       victims: 'machines with the fault',
       verdict: '`pass`, `fail` or `not-evaluated`',
       probe: 'class of clients that the values belong to',
       spanMs: 'milliseconds from the first failed request to the last',
       longestMs: 'duration of the longest run of failed requests in milliseconds',
+      others:
+        '`probe` and `spanMs` of each other class whose outage was at least a second longer; absent without one',
       predictedMs: 'as in `drill.fault.started`',
       redundancyMs:
         'milliseconds from reverting the fault until all checks passed; null = they did not, or were not awaited',

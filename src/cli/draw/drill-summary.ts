@@ -44,6 +44,7 @@ const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][
       fault.victim.machines.length > 4
         ? plural(fault.victim.machines.length, 'machine')
         : fault.victim.machines.join(','),
+      probe?.probe ?? fault.predicted.probe,
       formatPredictedOutage(fault.predicted),
       probe ? formatMs(probe.spanMs) : '-',
       probe ? formatMs(probe.longestMs) : '-',
@@ -117,7 +118,17 @@ const renderFaults = (
 
   if (rows.length > 0) {
     const text = formatTable(
-      ['FAULT', 'VICTIM', 'PREDICTED', 'MEASURED', 'LONGEST', 'REDUNDANT', 'WRITES', 'VERDICT'],
+      [
+        'FAULT',
+        'VICTIM',
+        'CLIENT',
+        'PREDICTED',
+        'MEASURED',
+        'LONGEST',
+        'REDUNDANT',
+        'WRITES',
+        'VERDICT',
+      ],
       rows,
     )
     lines.push('', ...text.trimEnd().split('\n'))

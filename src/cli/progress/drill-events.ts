@@ -1,3 +1,4 @@
+import { nameRequests } from '../../drill/report/client-names.js'
 import type { Event } from '../../model/event.js'
 import { renderVerdictLabel, renderVerdictSign } from '../draw/fault-verdict.js'
 import { formatElapsed } from '../duration.js'
@@ -6,6 +7,11 @@ import type { Palette } from '../style.js'
 
 type FaultStarted = Extract<Event, { type: 'drill.fault.started' }>
 type FaultDone = Extract<Event, { type: 'drill.fault.done' }>
+
+const maxListedClients = 3
+
+const formatTitle = ({ title, isControl }: FaultStarted | FaultDone): string =>
+  isControl ? `${title} (control)` : title
 
 const formatVictims = (victims: readonly string[]): string =>
   victims.length > 4 ? `${victims.length} machines` : victims.join(', ')
@@ -26,7 +32,27 @@ export const renderFaultStarted = (event: FaultStarted): string => {
   const prediction =
     predictedMs === null || predictedMs === 0 ? '' : ` (predicted ${formatElapsed(predictedMs)})`
 
-  return `${event.n}/${event.of}  ${event.title}${describeTarget(event)}${prediction}`
+  return `${event.n}/${event.of}  ${formatTitle(event)}${describeTarget(event)}${prediction}`
+}
+
+const describeOutage = ({ probe, spanMs, longestMs, predictedMs }: FaultDone): string => {
+  const requests = nameRequests(probe)
+  if (spanMs < 0.5) return `no ${requests.one} failed`
+
+  const details = `longest run ${formatElapsed(longestMs)}${formatPrediction(predictedMs)}`
+  return `${requests.many} failed for ${formatElapsed(spanMs)} (${details})`
+}
+
+/** New connections come first, because they show for how long the API was down. */
+const describeOtherOutages = ({ others = [] }: FaultDone): string => {
+  const isApi = ({ probe }: { probe: string }): number => Number(probe === 'new connection')
+  const listed = others
+    .toSorted((a, b) => isApi(b) - isApi(a))
+    .slice(0, maxListedClients)
+    .map(({ probe, spanMs }) => `${nameRequests(probe).many} for ${formatElapsed(spanMs)}`)
+  if (others.length > listed.length) listed.push(`${others.length - listed.length} more`)
+
+  return `other clients failed: ${listed.join(', ')}`
 }
 
 /**
@@ -34,23 +60,18 @@ export const renderFaultStarted = (event: FaultStarted): string => {
  * restored; and the reason if it did not pass.
  */
 export const renderFaultDone = (event: FaultDone, glyphs: Glyphs, palette: Palette): string[] => {
-  const { n, of, title, victims, verdict, spanMs, longestMs, predictedMs, redundancyMs, reasons } =
-    event
+  const { n, of, victims, verdict, redundancyMs, reasons } = event
   const sign = renderVerdictSign(verdict, { glyphs, palette })
   const label = renderVerdictLabel(verdict, palette)
 
-  // A fault can fail because of other clients, or of requests after its revert.
-  const noOutage = verdict === 'pass' ? 'no request failed' : 'no outage'
-  const outage =
-    spanMs < 0.5
-      ? noOutage
-      : `${formatElapsed(spanMs)} (longest run ${formatElapsed(longestMs)}${formatPrediction(predictedMs)})`
+  const outage = describeOutage(event)
   const recovery = redundancyMs === null ? '' : `  redundant after ${formatElapsed(redundancyMs)}`
   const machines = victims.length > 0 ? `  ${palette.dim(formatVictims(victims))}` : ''
   const lines = [
-    `${sign} ${palette.dim(`${n}/${of}`)} ${title}${machines}  ${outage}${recovery}  ${label}`,
+    `${sign} ${palette.dim(`${n}/${of}`)} ${formatTitle(event)}${machines}  ${outage}${recovery}  ${label}`,
   ]
 
+  if (event.others) lines.push(`    ${palette.dim(describeOtherOutages(event))}`)
   if (event.safety === 'violated') {
     lines.push(`    ${palette.red('acknowledged writes were lost or corrupted')}`)
   }

@@ -274,6 +274,8 @@ export type ReasonKind =
 export interface Reason {
   kind: ReasonKind
   says: string
+  /** The client that was not served, for `service-never-returned`. */
+  client?: string
 }
 
 export interface DomainReport {

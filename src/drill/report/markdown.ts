@@ -39,6 +39,7 @@ const renderFaultRow = (fault: FaultReport): string[] => {
   return [
     escapeText(fault.title) + (fault.control ? ' (control)' : ''),
     escapeText(fault.victim.machines.join(', ') || fault.victim.role),
+    escapeText(probe?.probe ?? fault.predicted.probe),
     formatPredictedOutage(fault.predicted),
     probe ? formatMs(probe.spanMs) : '-',
     probe ? formatMs(probe.longestMs) : '-',
@@ -123,6 +124,7 @@ const renderFaults = (report: DrillReport): string[] => {
       [
         'Fault',
         'Target',
+        'Client',
         'Predicted at most',
         'Measured span',
         'Longest run',

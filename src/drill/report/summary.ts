@@ -1,5 +1,6 @@
 import type { ApplicationReport } from './application-report.js'
 import { describeWorstOutage } from './application-verdict.js'
+import { nameRequests } from './client-names.js'
 import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './drill-report.js'
 import { formatInteger, formatMs, joinWithAnd, plural, toMidSentence } from './format.js'
 import { evaluateControls, getPrimaryProbe } from './verdict.js'
@@ -96,6 +97,17 @@ const describeUntried = ({ domains, untried, cluster }: DrillReport): Summary['u
   return { what: parts.join('; '), command }
 }
 
+/** Says what the loss of these domains takes away. Other clients fail too if the API is lost. */
+const describeLostService = ({ faults }: DrillReport, domains: readonly DomainReport[]): string => {
+  const clients = faults
+    .filter(({ id }) => domains.some((domain) => domain.faults.includes(id)))
+    .flatMap(({ reasons }) => reasons.filter(({ kind }) => kind === 'service-never-returned'))
+    .map(({ client = 'new connection' }) => client)
+  if (clients.length === 0 || clients.includes('new connection')) return 'the API is not available'
+
+  return `${abbreviateList([...new Set(clients)].map((client) => nameRequests(client).many))} fail`
+}
+
 /** Chooses the headline of the report. The first case that applies wins. */
 const buildConclusion = (
   report: DrillReport,
@@ -131,7 +143,7 @@ const buildConclusion = (
     return {
       tone: 'bad',
       label: 'Single point of failure',
-      sentence: `${name} has ${points} of failure: the API is not available without ${abbreviateList(disprovedDomains.map(formatDomain))}.`,
+      sentence: `${name} has ${points} of failure: ${describeLostService(report, disprovedDomains)} without ${abbreviateList(disprovedDomains.map(formatDomain))}.`,
     }
   }
 
@@ -255,6 +267,22 @@ const describeApplications = ({ applications = [], faults }: DrillReport): strin
     })
     .join('')
 
+/** Accounts for every step that the progress has counted: faults, repetitions and controls. */
+const describeCounts = (report: DrillReport, { passed, total }: Summary['faults']): string => {
+  const runs = listNonControlFaults(report).reduce(
+    (sum, { repeats }) => sum + Math.max(1, repeats.length),
+    0,
+  )
+  const faults = `${passed} of ${plural(total, 'fault')} passed${runs > total ? ` in ${runs} runs` : ''}`
+
+  const controls = report.faults.filter(({ control }) => control !== undefined)
+  if (controls.length === 0) return faults
+
+  const passedCount = controls.filter(({ verdict }) => verdict === 'pass').length
+  const names = controls.map(({ title }) => toMidSentence(title)).join(', ')
+  return `${faults}, and ${passedCount} of ${plural(controls.length, 'control')} (${names})`
+}
+
 /** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
 export const summarizeReport = (report: DrillReport): Summary => {
   const drilledFaults = listNonControlFaults(report)
@@ -282,7 +310,7 @@ export const summarizeReport = (report: DrillReport): Summary => {
   const longest = worst ? `; ${describeLongestOutage(worst, drilledFaults)}` : ''
   const safety = describeWriteSafety(report, unsafe, acknowledgedWrites)
   const applications = describeApplications(report)
-  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications}`
+  const basis = `${describeCounts(report, faults)}; ${safety}${longest}.${applications}`
   const untried = controls === 'failed' ? undefined : describeUntried(report)
 
   return {

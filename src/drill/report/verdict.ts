@@ -92,7 +92,8 @@ const checkOutage = (fault: UnevaluatedFault, primary: ProbeResult): Reason[] =>
       primary.returnedMs === undefined
         ? 'did not recover'
         : 'recovered only after the fault was reverted'
-    return [{ kind: 'service-never-returned', says: `${primary.probe}: service ${outcome}` }]
+    const client = primary.probe
+    return [{ kind: 'service-never-returned', says: `${client}: service ${outcome}`, client }]
   }
 
   const outageMs = isIntermittent ? primary.longestMs : primary.spanMs
@@ -338,12 +339,12 @@ const describeFailedRequests = (measured: readonly ProbeResult[]): string | unde
  * The verdict of one fault with its reasons. `fail` if a limit or an invariant is violated;
  * `not-evaluated` if the fault was not proven to be active, or if there is too little data;
  * otherwise `pass`. A `must-fail` control passes if the outage was detected, a `must-hold` control
- * if nothing failed. Both also require that no write was lost. `clientReasons` are those that only
- * the samples show.
+ * if nothing failed. Both also require that no write was lost. `recordedReasons` are those that
+ * only the records show.
  */
 export const evaluateFault = (
   fault: UnevaluatedFault,
-  clientReasons: readonly Reason[] = [],
+  recordedReasons: readonly Reason[] = [],
 ): Pick<FaultReport, 'verdict' | 'reasons'> => {
   const primary = getPrimaryProbe(fault)
   const reasons: Reason[] = []
@@ -363,7 +364,9 @@ export const evaluateFault = (
 
   reasons.push(...checkSampleCount(primary), ...checkUnmeasuredProbes(fault.measured, primary))
   if (primary && fault.control === undefined) reasons.push(...checkService(fault, primary))
-  reasons.push(...clientReasons.filter(({ says }) => !reasons.some((known) => known.says === says)))
+  reasons.push(
+    ...recordedReasons.filter(({ says }) => !reasons.some((known) => known.says === says)),
+  )
 
   const mustDetectOutage = fault.control === 'must-fail' && reasons.length === 0
   if (primary && mustDetectOutage && recoveredBeforeRevert(fault, primary)) {

@@ -104,17 +104,27 @@ const formatErrors = (probe: ProbeResult): string =>
     .map(([error, times]) => `${error} ${formatInteger(times)}`)
     .join(', ')
 
+/** Empty in the rows of single machines and of the revert, and in reports of earlier releases. */
+const renderLimit = ({ limits }: FaultReport, { probe }: ProbeResult): Markup => {
+  const limit = limits?.[probe]
+  if (!limit) return html`<td></td>`
+
+  const text = limit.ms === null ? 'none' : formatMs(limit.ms)
+  return html`<td class="n" title="${limit.because}">${text}</td>`
+}
+
 const renderProbeTable = (
   fault: FaultReport,
 ): Markup => html`<h4>Outage for each class of clients</h4>
 <div class="scroll"><table><thead><tr><th scope="col">Client</th>\
+<th scope="col" class="n">Limit</th>\
 <th scope="col" class="n">Span</th><th scope="col" class="n">Longest run</th>\
 <th scope="col" class="n">Windows</th><th scope="col" class="n">Failed</th>\
 <th scope="col" class="n">Median / p99 before</th><th scope="col" class="n">during</th>\
 <th scope="col" class="n">after</th><th scope="col">Errors</th></tr></thead>
 <tbody>${fault.measured.map(
   (result) =>
-    html`<tr><th scope="row">${result.probe}</th>\
+    html`<tr><th scope="row">${result.probe}</th>${renderLimit(fault, result)}\
 <td class="n">${formatOutageMs(result.spanMs)}</td>\
 <td class="n">${formatOutageMs(result.longestMs)}</td><td class="n">${result.count}</td>\
 <td class="n">${formatInteger(result.failed)} of ${formatInteger(result.total)}${

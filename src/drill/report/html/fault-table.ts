@@ -144,7 +144,8 @@ const renderRow = (fault: FaultReport, index: number, scale: OutageScale): Marku
 <span>${fault.victim.machines.join(', ') || fault.victim.role}</span></th>
 <td>${drawBulletChart(fault, scale)}</td>
 <td class="n">${formatPredictedOutage(fault.predicted, { unbounded: 'no limit', format: formatOutageMs })}</td>
-<td class="n"><b>${probe ? formatOutageMs(probe.spanMs) : '-'}</b></td>
+<td class="n"><b>${probe ? formatOutageMs(probe.spanMs) : '-'}</b><br>\
+<span class="soft small">${probe?.probe}</span></td>
 <td class="n">${
     probe
       ? html`${formatInteger(probe.failed)}\
@@ -186,8 +187,6 @@ const renderCategory = (
 export const faultTable = (report: DrillReport): Markup => {
   const scale = buildOutageScale(report.faults)
   const groups = categoryOrder.map((category) => renderCategory(category, report.faults, scale))
-  const [firstFault] = report.faults
-  const clientClass = firstFault && getPrimaryProbe(firstFault)?.probe
 
   return html`<div class="card scroll"><table class="faults">\
 <caption class="hidden">Predicted and measured outage of every fault</caption>
@@ -210,5 +209,5 @@ longest run of failures, and span from first to last failure</li>
 stroke-width="1.2"/></svg>each repeat</li>
 <li><svg viewBox="0 0 22 12" aria-hidden="true">\
 <circle cx="11" cy="6" r="4" fill="var(--good-fill)"/></svg>nothing failed</li>\
-<li>logarithmic scale; class of client: ${clientClass ?? '-'}</li></ul>`
+<li>logarithmic scale</li></ul>`
 }
