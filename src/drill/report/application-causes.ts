@@ -56,17 +56,33 @@ const findAddressCauses = (machine: string | undefined): Cause[] => {
   return [{ kind: 'address-of-machine', says: message }]
 }
 
+const findExemptionCauses = (replicas: readonly Replica[]): Cause[] =>
+  listDistinct(replicas.map(({ failoverExemption }) => failoverExemption)).map((reason) => {
+    const [first, ...others] = replicas.filter((replica) => replica.failoverExemption === reason)
+    const note = others.length > 0 ? ` (like ${others.length} more)` : ''
+
+    return {
+      kind: 'exempt-from-fast-failover',
+      says: `pod ${first?.pod}${note} is exempt from fast failover, because ${reason}`,
+    }
+  })
+
 /**
  * Finds everything in an application's Kubernetes objects that can cause an outage when a machine
  * or zone is lost.
  */
 export const findWeaknesses = (facts: ApplicationFacts): Cause[] => {
   const replicas = listReadyReplicas(facts)
+
+  // Without a replica on another machine, no failover helps.
+  const isSpread = listDistinct(replicas.map(({ machine }) => machine)).length > 1
+
   return [
     ...findAddressCauses(facts.machine),
     ...findPlacementCauses(replicas),
     ...findVolumeCauses(replicas),
     ...findReadinessCauses(replicas),
+    ...(isSpread ? findExemptionCauses(replicas) : []),
   ]
 }
 
@@ -82,15 +98,19 @@ export const dependsOnMachines = (
   )
 }
 
-/** Fast failover helps if these machines lose power, and the application keeps a replica. */
+/**
+ * Fast failover helps if these machines lose power, and the application keeps a replica. Says why
+ * it has not: the cluster lacks it, or the lost replicas are exempt.
+ */
 export const findFailoverCauses = (
   facts: ApplicationFacts,
   victims: readonly string[],
 ): Cause[] => {
-  const losesReplica = listReadyReplicas(facts).some(({ machine = '' }) =>
+  const lostReplicas = listReadyReplicas(facts).filter(({ machine = '' }) =>
     victims.includes(machine),
   )
-  if (!facts.lacksFastFailover || !losesReplica || dependsOnMachines(facts, victims)) return []
+  if (lostReplicas.length === 0 || dependsOnMachines(facts, victims)) return []
+  if (!facts.lacksFastFailover) return findExemptionCauses(lostReplicas)
 
   const message =
     'fast failover would take the lost replicas out of the Service within seconds: add "fastFailover: true" to spec'

@@ -12,6 +12,8 @@ export interface Replica {
   hasReadinessProbe: boolean
   /** Name of a PersistentVolume that exists only on its machine. */
   localVolume?: string
+  /** Why the cluster's fast failover would leave this pod in its Services. */
+  failoverExemption?: string
 }
 
 /** What the Kubernetes objects show about an application given with `--probe`. */
@@ -36,6 +38,7 @@ export type CauseKind =
   | 'address-of-machine'
   | 'replica-lost'
   | 'no-fast-failover'
+  | 'exempt-from-fast-failover'
   | 'unknown'
 
 export interface Cause {

@@ -24,15 +24,32 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     const createPod = async (name, app, nodeName, status, podSpec = {}, container = {}) => {
       const containers = [{ name: 'c', image: 'none.invalid/none', ...container }]
+      const ownerReferences = [
+        { apiVersion: 'apps/v1', kind: 'ReplicaSet', name: app, uid: app, controller: true },
+      ]
       await create(
         'Pod',
         name,
         { nodeName, containers, ...podSpec },
-        { namespace: 'shop', labels: { app } },
+        { namespace: 'shop', labels: { app }, ownerReferences },
       )
 
       await server.client.patch(`/api/v1/namespaces/shop/pods/${name}/status`, { status })
     }
+
+    const createSlice = (name, pods) =>
+      server.client.create({
+        apiVersion: 'discovery.k8s.io/v1',
+        kind: 'EndpointSlice',
+        metadata: { name, namespace: 'shop', labels: { 'kubernetes.io/service-name': name } },
+        addressType: 'IPv4',
+        endpoints: Object.entries(pods).map(([pod, nodeName], i) => ({
+          addresses: [`10.244.0.${i + 1}`],
+          conditions: { ready: true },
+          nodeName,
+          targetRef: { kind: 'Pod', name: pod },
+        })),
+      })
 
     const ready = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
 
@@ -74,6 +91,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       const withReadinessProbe = { readinessProbe: { tcpSocket: { port: 80 } } }
       await createPod('web-1', 'web', 'w-1', ready, {}, withReadinessProbe)
       await createPod('web-2', 'web', 'w-2', ready, {}, withReadinessProbe)
+      await createSlice('web', { 'web-1': 'w-1', 'web-2': 'w-2' })
       await createPod('web-old', 'web', 'w-2', { phase: 'Failed' })
       await createPod('db-0', 'db', 'w-2', ready, {
         volumes: [{ name: 'd', persistentVolumeClaim: { claimName: 'data' } }],
@@ -136,6 +154,29 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         'local-volume',
         'no-readiness-probe',
       ])
+    })
+
+    it('proposes fast failover, or says why it does not cover an application', async () => {
+      const probe = await locate('http://web.shop/')
+      const observeWith = (spec) =>
+        observeApplication(server.client, { ...cluster, ...spec }, probe)
+      const listRisks = async (spec) =>
+        findWeaknesses(await observeWith(spec)).map(({ says }) => says)
+      const isProposed = async (spec) => (await observeWith(spec)).lacksFastFailover === true
+
+      expect(await isProposed({ fastFailover: false })).toBe(true)
+      expect(await isProposed({ fastFailover: true })).toBe(false)
+      expect(await isProposed({ fastFailover: false, timing: 'wide-area' })).toBe(false)
+
+      // The exemption comes from another Service than the probed one.
+      await create('Service', 'agent', { internalTrafficPolicy: 'Local', ports: [{ port: 80 }] })
+      await createSlice('agent', { 'web-1': 'w-1', 'web-2': 'w-2' })
+
+      expect(await listRisks({ fastFailover: true })).toEqual([
+        'pod web-1 (like 1 more) is exempt from fast failover, because its Service agent has the traffic policy Local',
+      ])
+      expect(await listRisks({ fastFailover: false })).toEqual([])
+      expect(await isProposed({ fastFailover: false })).toBe(false)
     })
 
     it('says why an application is not ready', async () => {
