@@ -2,6 +2,7 @@
 // nest along the call chain, and nothing has to be passed down.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { withoutDurations } from './plain-line.js'
 
 export interface WaitOptions {
   /**
@@ -18,6 +19,8 @@ export interface WaitOptions {
 interface Wait extends WaitOptions {
   startedMs: number
   inner: Set<Wait>
+  /** The subjects that it has been reported with, without their durations. */
+  reported: Set<string>
 }
 
 export interface WaitReport {
@@ -41,7 +44,12 @@ export const whileWaiting = async <T>(options: WaitOptions, work: () => Promise<
   const siblings = openWaits.getStore()
   if (!siblings) return work()
 
-  const wait: Wait = { ...options, startedMs: performance.now(), inner: new Set() }
+  const wait: Wait = {
+    ...options,
+    startedMs: performance.now(),
+    inner: new Set(),
+    reported: new Set(),
+  }
   siblings.add(wait)
   try {
     return await openWaits.run(wait.inner, work)
@@ -69,7 +77,7 @@ const toReport = ({ waitsFor, withinMs, startedMs }: Wait, nowMs: number): WaitR
 }
 
 /**
- * Reports what `work` waits for: once a wait lasts, when its subject changes, and as a
+ * Reports what `work` waits for: once a wait lasts, when it has a new subject, and as a
  * reminder. Reports undefined when it is over. A nested call takes over the waits of its own work.
  */
 export const watchWaits = async <T>(
@@ -78,12 +86,19 @@ export const watchWaits = async <T>(
 ): Promise<T> => {
   const waits = new Set<Wait>()
   let lastReport: WaitReport | undefined
+  let lastWait: Wait | undefined
   let reportedAtMs = 0
 
-  const isDue = (report: WaitReport | undefined, nowMs: number): boolean => {
+  const isDue = (
+    wait: Wait | undefined,
+    report: WaitReport | undefined,
+    nowMs: number,
+  ): boolean => {
     if (!report || !lastReport) return report !== lastReport
 
-    const isSame = report.waitsFor === lastReport.waitsFor
+    // A failing component often alternates between a few states.
+    const isRepeated = wait === lastWait && wait?.reported.has(withoutDurations(report.waitsFor))
+    const isSame = isRepeated || report.waitsFor === lastReport.waitsFor
     return nowMs - reportedAtMs >= (isSame ? reminderMs : minReportIntervalMs)
   }
 
@@ -91,8 +106,10 @@ export const watchWaits = async <T>(
     const nowMs = performance.now()
     const wait = findLastingWait(waits, nowMs)
     const report = wait && toReport(wait, nowMs)
-    if (!isDue(report, nowMs)) return
+    if (!isDue(wait, report, nowMs)) return
 
+    if (report) wait.reported.add(withoutDurations(report.waitsFor))
+    lastWait = wait
     lastReport = report
     reportedAtMs = nowMs
     onReport(report)

@@ -47,7 +47,7 @@ export const apiHealthChecks: readonly Check[] = [
   }),
   defineCheck({
     id: 'cluster/controllers',
-    description: 'the scheduler and the controllers have the permissions for their work',
+    description: 'the components of Kubernetes have the permissions for their work',
     needs: ['permissions'],
     isAdvisory: true,
     evaluate: (_cluster, _observed, live) =>
@@ -55,7 +55,7 @@ export const apiHealthChecks: readonly Check[] = [
   }),
   defineCheck({
     id: 'cluster/objects',
-    description: 'all objects that quorate has created exist',
+    description: 'all objects that quorate and kubeadm have created are intact',
     needs: ['objects'],
     isAdvisory: true,
     requires: [needsManagedFiles],

@@ -1,6 +1,7 @@
 // Health checks of the proxies (haproxy or nginx) in front of the API servers.
 
 import { groupBy } from '../base/group-by.js'
+import { toPlainLine } from '../base/plain-line.js'
 import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
 import { getProxyKind } from '../model/proxy.js'
@@ -86,6 +87,15 @@ const listDownServers = (rows: readonly Backend[]): Backend[] => {
     .filter((row) => row !== undefined)
 }
 
+/** Such as "cp-1 is DOWN (L7STS: 403 Forbidden)". */
+const describeDownServer = (backend: Backend): string => {
+  const { server, status, checkStatus, checkCode, checkMessage = '' } = backend
+  const result = toPlainLine(`${checkCode ?? ''} ${checkMessage}`, 100)
+  const reason = [checkStatus, result].filter(Boolean).join(': ')
+
+  return `${server} is ${status}${reason ? ` (${reason})` : ''}`
+}
+
 const inspectBackends = (
   cluster: Cluster,
   facts: BalancerFacts,
@@ -100,9 +110,10 @@ const inspectBackends = (
   // an API server are down.
   const maxDown = cluster.hosted ? Math.max(0, apiEndpoints(cluster).length - desiredCount) : 0
   if (downServers.length > maxDown) {
-    return downServers.map(({ server, status, checkStatus }) => {
-      const reason = checkStatus ? ` (${checkStatus})` : ''
-      return findingFailed(facts.machine, `${server} is ${status}${reason}`, { machine: server })
+    return downServers.map((backend) => {
+      const { server, status, checkCode } = backend
+      const data = { status, ...(checkCode ? { checkCode } : {}) }
+      return findingFailed(facts.machine, describeDownServer(backend), { machine: server, data })
     })
   }
 

@@ -3,6 +3,7 @@
 // (`Part`). A "wait" is a call of `waitForChecks`, which polls checks during a change.
 
 import { connectionRefused, describeError } from '../base/describe-error.js'
+import { toPlainLine } from '../base/plain-line.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Condition, hasLogin, withLogins } from '../model/condition.js'
@@ -133,13 +134,18 @@ export const checkUnknown = (
   ...(machines ? { machines } : {}),
 })
 
+/** Evidence quotes other programs. This leaves room for four findings with a quotation each. */
+const maxEvidenceLength = 1500
+
 const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): CheckResult => {
-  const { verdict, evidence } = evaluation
+  const { verdict } = evaluation
+  const evidence = toPlainLine(evaluation.evidence, maxEvidenceLength)
   // `claim` is the key of the description in JSON output and problem texts.
   const identity = { id: definition.id, claim: definition.description }
   const result = { ...identity, verdict, evidence }
   if (evaluation.verdict === 'True') {
-    return evaluation.notes ? { ...result, notes: evaluation.notes } : result
+    const notes = evaluation.notes?.map((note) => toPlainLine(note, maxEvidenceLength))
+    return notes ? { ...result, notes } : result
   }
 
   const { machine, problemName, severity, data } = evaluation

@@ -24,14 +24,12 @@ const readyCheck = defineCheck({
     const findings = controlPlanes(cluster).map(({ name }) => {
       const facts = observed.apiServers.find((server) => server.machine === name)
       if (!facts) return findingUnknown(name)
+      if (facts.ready) return findingOk(name)
 
-      return facts.ready
-        ? findingOk(name)
-        : findingFailed(
-            name,
-            describeNotReady('API server', summarizeReadyzFailures(facts.failed)),
-            { data: { component: 'kube-apiserver' } },
-          )
+      const reason = [summarizeReadyzFailures(facts.failed), facts.reason ?? []].flat().join(': ')
+      return findingFailed(name, describeNotReady('API server', reason), {
+        data: { component: 'kube-apiserver' },
+      })
     })
 
     return evaluateFindings(

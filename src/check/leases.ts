@@ -68,7 +68,7 @@ const inspectLease = (component: string, observed: Observed): Finding => {
   const text = `${holder} renewed ${age} ago, valid for ${formatSeconds(lease.durationMs)}`
   if (ageMs < lease.durationMs) return findingOk(component, text)
 
-  return findingFailed(component, text, machine ? { machine } : {})
+  return findingFailed(component, text, machine ? { machine, data: { component } } : {})
 }
 
 const defineLeaseCheck = (component: string, displayName: string): Check =>

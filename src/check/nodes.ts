@@ -180,8 +180,13 @@ const pressureCheck = defineCheck({
   evaluate: (cluster, observed) => {
     const findings = inspectNodes(nodes(cluster), observed, (node) => {
       if (!node.pressure) return findingUnknown(node.name)
-      return node.pressure.length > 0
-        ? findingFailed(node.name, formatNameList(node.pressure))
+
+      const conditions = node.pressure.map((type) => {
+        const message = node.pressureMessages?.[type]
+        return message ? `${type} (${message})` : type
+      })
+      return conditions.length > 0
+        ? findingFailed(node.name, formatNameList(conditions))
         : findingOk(node.name)
     })
 

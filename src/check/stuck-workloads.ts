@@ -1,5 +1,6 @@
 // Finds the pods that keep a health check from passing however long a command waits.
 
+import { fallBackTo } from '../base/trace.js'
 import { parseManifestObjects } from '../config/manifest.js'
 import type { ApiAccess, NodeClient } from '../drain/access.js'
 import { getTargetNode, type PodFailure } from '../drain/stuck-pods.js'
@@ -7,7 +8,7 @@ import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { hostedComponents, hostedNamespace } from '../features/hosted/render/names.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
-import { readFailuresAt } from '../observe/pod-failures.js'
+import { readFailuresAt, readLastWarning } from '../observe/pod-failures.js'
 import { monitorPods } from '../observe/pod-monitor.js'
 import { probeName, probeNamespace } from '../render/probe.js'
 import { webName } from '../render/web.js'
@@ -16,6 +17,8 @@ type Access = Pick<ApiAccess, 'api' | 'clock'>
 
 export interface StuckCheck extends PodFailure {
   checkId: string
+  /** The pod looks as if it were starting, but its `reason` quotes a warning. */
+  hasWarning?: boolean
 }
 
 const toPath = (resource: string, namespace: string, name: string): string =>
@@ -55,6 +58,20 @@ export const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] =
   }
 }
 
+/** Only an event says why a probe fails, or why a volume is not mounted. */
+const withWarning = async (client: NodeClient, failure: StuckCheck): Promise<StuckCheck> => {
+  const { kind, pod, reason } = failure
+  if (kind !== 'starting' || !pod) return failure
+
+  const warning = await readLastWarning(client, pod).catch(fallBackTo(undefined))
+  return warning ? { ...failure, reason: `${reason}: ${warning}`, hasWarning: true } : failure
+}
+
+/** The failure that says most about why a check fails. Undefined if pods only need more time. */
+export const selectCause = (failures: readonly StuckCheck[]): StuckCheck | undefined =>
+  failures.find(({ kind }) => kind !== 'starting' && kind !== 'terminating') ??
+  failures.find(({ hasWarning }) => hasWarning)
+
 export const readCheckFailures = async (
   client: NodeClient,
   cluster: Cluster,
@@ -71,17 +88,21 @@ export const readCheckFailures = async (
 
   // Checks tolerate some pods that have no node, so they may only be waiting for one that starts.
   const isStarting = failures.some(({ kind }) => kind === 'starting')
-  return failures
+  const [first, ...others] = failures
     .filter(({ kind }) => !isStarting || (kind !== 'unschedulable' && kind !== 'not-created'))
     .map((failure) => ({ ...failure, checkId: id }))
+
+  return first ? [await withWarning(client, first), ...others] : []
 }
 
 /**
  * Returns the function for one wait. Call it at least every few seconds with the results that the
  * wait does not accept. It limits its own requests, and returns only failures that are final.
+ * `onRead` receives all failures that it reads.
  */
 export const createStuckCheckFinder = (
   ctx: Access & { cluster: Cluster; host?: Access | undefined },
+  onRead?: (failures: readonly StuckCheck[]) => void,
 ): ((pending: readonly CheckResult[]) => Promise<StuckCheck[]>) => {
   const ownPods = monitorPods(ctx)
   const hostPods = ctx.host && monitorPods(ctx.host)
@@ -93,7 +114,9 @@ export const createStuckCheckFinder = (
 
     const stuck = await monitor?.findStuck(async (client) => {
       const lists = results.map((result) => readCheckFailures(client, ctx.cluster, result))
-      return (await Promise.all(lists)).flat()
+      const failures = (await Promise.all(lists)).flat()
+      onRead?.(failures)
+      return failures
     })
     return (stuck ?? []) as StuckCheck[]
   }

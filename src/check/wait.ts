@@ -1,6 +1,7 @@
 // Polls health checks until all of them pass at the same time. Facts are collected in named groups
 // (`Part`), such as `nodes` or `etcd`. A check `needs` some parts, and optionally `uses` others.
 
+import { toPlainLine, withoutDurations } from '../base/plain-line.js'
 import { whileWaiting } from '../base/waiting.js'
 import type { CheckResult } from '../model/check.js'
 import {
@@ -35,6 +36,8 @@ export interface WaitOptions {
   everyMs?: number
   /** Whether a result ends the wait for its check. Default: its verdict is True. */
   accepts?: (result: CheckResult) => boolean
+  /** Why a check does not pass yet, if the caller knows more than its evidence. */
+  describeCause?: (result: CheckResult) => string | undefined
 }
 
 export interface WaitResult {
@@ -87,6 +90,7 @@ const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
   everyMs: 200,
   onChange: () => {},
   accepts: ({ verdict }) => verdict === 'True',
+  describeCause: () => undefined,
 }
 
 /** Polls the facts for one `waitForChecks` call. Each part has at most one request in flight. */
@@ -149,7 +153,11 @@ class CheckPoller {
 
   #describePending(): string {
     const [cause] = groupByRootCause(this.results.filter((result) => !this.options.accepts(result)))
-    return cause ? `the check ${cause.result.id} (${cause.result.evidence})` : 'the health checks'
+    if (!cause) return 'the health checks'
+
+    const { id, evidence } = cause.result
+    const details = this.options.describeCause(cause.result)
+    return `the check ${id} (${details ? toPlainLine(details) : evidence})`
   }
 
   async #pollUntilEnd(): Promise<boolean> {
@@ -237,7 +245,8 @@ class CheckPoller {
 
       const hasChanged =
         previous?.verdict !== result.verdict ||
-        (result.verdict !== 'True' && previous.evidence !== result.evidence)
+        (result.verdict !== 'True' &&
+          withoutDurations(previous.evidence) !== withoutDurations(result.evidence))
       if (hasChanged) this.options.onChange(result)
       this.#noteProgress(result, seenAtMs)
     }
@@ -256,8 +265,7 @@ class CheckPoller {
    * durations, so durations are ignored.
    */
   #noteProgress({ id, verdict, evidence }: CheckResult, atMs: number): void {
-    const fingerprint =
-      verdict === 'True' ? id : `${id} ${evidence.replace(/[\d.,]+ ?(ms|s|min)\b/g, '')}`
+    const fingerprint = verdict === 'True' ? id : `${id} ${withoutDurations(evidence)}`
     if (!this.#seenFingerprints.has(fingerprint)) this.#progressAtMs = atMs
     this.#seenFingerprints.add(fingerprint)
   }

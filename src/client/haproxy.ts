@@ -70,7 +70,10 @@ export const parseHaproxyBackends = (csv: string): BackendFacts[] =>
       backend: row.pxname ?? '',
       server: row.svname ?? '',
       status: row.status ?? '',
-      checkStatus: row.check_status ?? '',
+      // An asterisk precedes the last result while the next check runs.
+      checkStatus: (row.check_status ?? '').replace(/^\* /, ''),
+      ...(Number(row.check_code) > 0 ? { checkCode: Number(row.check_code) } : {}),
+      ...(row.last_chk ? { checkMessage: row.last_chk } : {}),
     }))
 
 /** Counters of haproxy, as CSV for `parseStat`. Empty if haproxy does not respond. */

@@ -2,10 +2,30 @@
 
 import type { KubernetesObject } from '../model/kubernetes-object.js'
 
+export interface BindingSubject {
+  apiGroup?: string
+  kind: string
+  name: string
+  namespace?: string
+}
+
 /** A RoleBinding or a ClusterRoleBinding. */
 export interface RoleBinding extends KubernetesObject {
-  roleRef: { name: string }
-  subjects?: { kind: string; name: string; namespace?: string }[]
+  roleRef: { apiGroup?: string; kind?: string; name: string }
+  subjects?: BindingSubject[]
+}
+
+export interface PolicyRule {
+  verbs: string[]
+  apiGroups?: string[]
+  resources?: string[]
+  resourceNames?: string[]
+  nonResourceURLs?: string[]
+}
+
+/** A Role or a ClusterRole. */
+export interface RbacRole extends KubernetesObject {
+  rules?: PolicyRule[] | null
 }
 
 /** A SubjectAccessReview or a SelfSubjectAccessReview. */

@@ -94,6 +94,8 @@ export interface ApiServerFacts {
   ready: boolean
   /** Names of failed /readyz checks, or the connection error. */
   failed: string[]
+  /** The server's own error for the first of these checks. */
+  reason?: string
   version?: string
   latencyMs?: number
 }
@@ -104,6 +106,10 @@ export interface BackendFacts {
   /** In haproxy's notation: UP, DOWN, MAINT, "no check". */
   status: string
   checkStatus: string
+  /** The HTTP status of the last health check, if it got one. */
+  checkCode?: number
+  /** haproxy's words for the result of that check, such as "Connection refused". */
+  checkMessage?: string
 }
 
 /** A manual constraint in the virtual IP manager, such as a standby or a ban in Pacemaker. */
@@ -187,6 +193,8 @@ export interface NodeFacts {
    * NetworkUnavailable.
    */
   pressure?: string[]
+  /** The messages of these conditions, by type. */
+  pressureMessages?: Record<string, string>
 }
 
 export interface PodFacts {

@@ -1,15 +1,39 @@
 import { describeError } from '../base/describe-error.js'
+import { toPlainLine } from '../base/plain-line.js'
 import { fallBackTo } from '../base/trace.js'
+import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
+
+const isStartupCheck = (name: string): boolean => /^(poststarthook\/|informer-sync$)/.test(name)
 
 interface ApiQueryOptions {
   deadlineMs: number
   signal?: AbortSignal
-  /** Also request the version of ready servers: one more request each. */
+  /** Also request the version of a ready server, or the error of another: one more request each. */
   version?: boolean
   /** Use a new connection, like a new client. */
   fresh?: boolean
+}
+
+/** Short, because the check of an etcd that is down only waits for its own timeout. */
+const reasonTimeoutMs = 500
+
+/** /readyz withholds the error of a check. The check's own path returns it to administrators. */
+const readFailureReason = async (
+  client: KubernetesClient,
+  failedChecks: readonly string[],
+  options: CallOptions,
+): Promise<string | undefined> => {
+  const name = failedChecks.find(
+    (check) => !isStartupCheck(check) && !/^(shutdown$|HTTP )/.test(check),
+  )
+  if (!name) return undefined
+
+  const path = `/readyz/${encodeURIComponent(name)}`
+  const { body } = await client.raw('GET', path, { ...options, deadlineMs: reasonTimeoutMs })
+  const [, error] = /^internal server error: (.+)/s.exec(body.toString('utf8')) ?? []
+  return error && toPlainLine(error)
 }
 
 const observeServer = async (
@@ -26,11 +50,15 @@ const observeServer = async (
       version && readiness.ready
         ? await client.version(options).catch(fallBackTo(undefined))
         : undefined
+    const reason = version
+      ? await readFailureReason(client, readiness.failed, options).catch(fallBackTo(undefined))
+      : undefined
 
     return {
       ...identity,
       ready: readiness.ready,
       failed: readiness.failed,
+      ...(reason ? { reason } : {}),
       latencyMs: Math.round(readiness.ms * 10) / 10,
       ...(serverVersion ? { version: serverVersion } : {}),
     }
@@ -45,9 +73,7 @@ const observeServer = async (
  * checks, of which a starting server fails dozens.
  */
 export const summarizeReadyzFailures = (failedChecks: readonly string[]): string => {
-  const significantChecks = failedChecks.filter(
-    (name) => !/^(poststarthook\/|informer-sync$)/.test(name),
-  )
+  const significantChecks = failedChecks.filter((name) => !isStartupCheck(name))
   return significantChecks.join(', ') || (failedChecks.length > 0 ? 'starting' : 'no reason')
 }
 

@@ -1,18 +1,14 @@
 // Finds failures that an API server's /readyz does not show: broken admission webhooks, unavailable
-// aggregated APIs, missing RBAC permissions and deleted objects.
+// aggregated APIs and deleted objects.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { discardError } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../client/kubernetes.js'
-import type { SubjectAccessReview } from '../client/kubernetes-authorization.js'
-import { parseJsonResponse } from '../client/kubernetes-error.js'
 import type { ApiService } from '../client/kubernetes-extension.js'
 import { formatObjectName } from '../client/kubernetes-object.js'
 import { TransportError } from '../client/transport.js'
-import { builtInObjects } from '../features/addons/render/built-in.js'
 import type { Cluster } from '../model/cluster.js'
-import { clusterObjects } from '../render/addons.js'
 import { probePodSpec } from '../render/probe.js'
 import { dryRunCreate } from './restrictions.js'
 
@@ -20,7 +16,7 @@ import { dryRunCreate } from './restrictions.js'
  * Retries a request once, with twice the deadline. Among many requests to a busy server, one is
  * often late.
  */
-const retryOnTimeout = <Options extends CallOptions, T>(
+export const retryOnTimeout = <Options extends CallOptions, T>(
   call: Options,
   request: (options: Options) => Promise<T>,
 ): Promise<T> =>
@@ -92,62 +88,25 @@ export const findUnavailableApiServices = async (
   return failures
 }
 
-const getControllerUser = (name: string): string =>
-  `system:serviceaccount:kube-system:${name}-controller`
+const metadataHeaders = {
+  accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json',
+}
 
-/**
- * One representative permission for each controller. Leader election uses other permissions, so a
- * component can hold its lease and still be unable to work.
- */
-const requiredPermissions = [
-  ['system:kube-scheduler', { verb: 'create', resource: 'pods', subresource: 'binding' }],
-  ['system:kube-controller-manager', { verb: 'watch', resource: 'pods' }],
-  [getControllerUser('deployment'), { verb: 'create', group: 'apps', resource: 'replicasets' }],
-  [getControllerUser('replicaset'), { verb: 'create', resource: 'pods' }],
-  [
-    getControllerUser('endpointslice'),
-    { verb: 'create', group: 'discovery.k8s.io', resource: 'endpointslices' },
-  ],
-  [getControllerUser('node'), { verb: 'patch', resource: 'nodes' }],
-] as const
-
-/** Lists the permissions that the scheduler and the controllers need but do not have. */
-export const findMissingPermissions = async (
+/** Reads the live version of an object. Undefined if it, or its kind, does not exist. */
+export const findObject = async (
   client: KubernetesClient,
-  call: CallOptions,
-): Promise<string[]> => {
-  const failures = await mapWithConcurrency(
-    requiredPermissions,
-    2,
-    async ([user, resourceAttributes]) => {
-      const body = {
-        apiVersion: 'authorization.k8s.io/v1',
-        kind: 'SubjectAccessReview',
-        spec: { user, resourceAttributes },
-      }
-
-      const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
-      const response = await retryOnTimeout(call, (options) =>
-        client.raw('POST', path, { ...options, body, repeatable: true }),
-      )
-
-      const { status } = parseJsonResponse<SubjectAccessReview>(
-        response,
-        client.endpoint,
-        `POST ${path}`,
-      )
-
-      const subresource =
-        'subresource' in resourceAttributes ? `/${resourceAttributes.subresource}` : ''
-      return status?.allowed
-        ? []
-        : [
-            `${user} may not ${resourceAttributes.verb} ${resourceAttributes.resource}${subresource}`,
-          ]
-    },
-  )
-
-  return failures.flat()
+  object: KubernetesObject,
+  { metadataOnly, ...call }: CallOptions & { metadataOnly?: boolean },
+): Promise<KubernetesObject | undefined> => {
+  try {
+    return await retryOnTimeout(
+      metadataOnly ? { ...call, headers: metadataHeaders } : call,
+      async (options) => client.get(await client.getObjectPath(object, options), options),
+    )
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 404)) throw error
+    return discardError(error)
+  }
 }
 
 /** Lists the given objects that do not exist in the cluster, as `Kind namespace/name`. */
@@ -156,30 +115,9 @@ export const findMissingObjects = async (
   objects: readonly KubernetesObject[],
   call: CallOptions = {},
 ): Promise<string[]> => {
-  const headers = {
-    accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json',
-  }
+  const liveObjects = await mapWithConcurrency(objects, 4, (object) =>
+    findObject(client, object, { ...call, metadataOnly: true }),
+  )
 
-  const failures = await mapWithConcurrency(objects, 4, async (object) => {
-    try {
-      await retryOnTimeout({ ...call, headers }, async (options) =>
-        client.get(await client.getObjectPath(object, options), options),
-      )
-      return []
-    } catch (error) {
-      if (!(error instanceof ApiError && error.status === 404)) throw error
-      discardError(error)
-      return [formatObjectName(object)]
-    }
-  })
-
-  return failures.flat()
+  return objects.filter((_, index) => !liveObjects[index]).map(formatObjectName)
 }
-
-/** Lists the objects that quorate installs and that are missing from the cluster. */
-export const findDeletedObjects = (
-  client: KubernetesClient,
-  cluster: Cluster,
-  call: CallOptions,
-): Promise<string[]> =>
-  findMissingObjects(client, [...clusterObjects(cluster), ...builtInObjects(cluster)], call)

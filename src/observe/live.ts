@@ -34,9 +34,9 @@ export interface Live {
   /** Aggregated APIs (APIServices) that are unavailable. */
   deadExtensions?: string[]
   unreadyAddons?: string[]
-  /** RBAC permissions that the scheduler or a controller needs but does not have. */
+  /** RBAC permissions that a component needs but does not have. */
   missingPermissions?: string[]
-  /** Objects that quorate installs and that are missing from the cluster. */
+  /** Objects of quorate or kubeadm that were deleted, as a whole or in part. */
   deletedObjects?: string[]
   /** Ids of the etcd members that respond, although the file does not name them. */
   otherMembers?: string[]

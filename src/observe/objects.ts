@@ -1,5 +1,6 @@
 // Reduces Kubernetes Nodes, Pods and Leases to the facts that health checks read.
 
+import { toPlainLine } from '../base/plain-line.js'
 import type { Lease } from '../client/kubernetes-lease.js'
 import { type Node, outOfServiceKey } from '../client/kubernetes-node.js'
 import { isReady } from '../client/kubernetes-object.js'
@@ -16,7 +17,7 @@ const getNodeNotReadyReason = (readyCondition: Condition | undefined): string =>
   if (!readyCondition) return 'its kubelet has not reported yet'
   if (readyCondition.status === 'True') return ''
 
-  return [readyCondition.reason, readyCondition.message].filter(Boolean).join(': ')
+  return toPlainLine([readyCondition.reason, readyCondition.message].filter(Boolean).join(': '))
 }
 
 /** Extracts the facts that checks need from a Node. Missing fields stay missing. */
@@ -30,10 +31,12 @@ export const toNodeFacts = (object: Node): NodeFacts => {
     ({ key, effect }) => effect !== 'PreferNoSchedule' && !transientTaint.test(key),
   )
   const isFenced = spec.taints?.some(({ key }) => key === outOfServiceKey)
-  const pressure = (status.conditions ?? [])
-    .filter((condition) => condition.status === 'True')
-    .map(({ type = '' }) => type)
-    .filter((type) => pressureCondition.test(type))
+  const pressure = (status.conditions ?? []).filter(
+    ({ type = '', status }) => status === 'True' && pressureCondition.test(type),
+  )
+  const messages = pressure.flatMap(({ type, message }) =>
+    message ? [[type, toPlainLine(message)]] : [],
+  )
 
   return {
     name: metadata.name,
@@ -49,7 +52,8 @@ export const toNodeFacts = (object: Node): NodeFacts => {
     ...(permanentTaints.some(({ effect }) => effect === 'NoExecute') ? { reserved: true } : {}),
     ...(permanentTaints.length > 0 ? { taints: permanentTaints.map(({ key }) => key) } : {}),
     ...(isFenced ? { fenced: true } : {}),
-    pressure,
+    pressure: pressure.map(({ type = '' }) => type),
+    ...(messages.length > 0 ? { pressureMessages: Object.fromEntries(messages) } : {}),
   }
 }
 

@@ -27,18 +27,14 @@ import { getProxyBinding } from '../render/endpoint.js'
 import { probeNamespace } from '../render/probe.js'
 import { getVipManager } from '../virtual-ip/managers.js'
 import { observeApiServers, observeEndpoint } from './api-facts.js'
-import {
-  findBlockedWrites,
-  findDeletedObjects,
-  findMissingPermissions,
-  findUnavailableApiServices,
-} from './api-health.js'
+import { findBlockedWrites, findUnavailableApiServices } from './api-health.js'
 import { testApiRoutes } from './api-routes.js'
 import { observeBackups } from './backup-facts.js'
 import { observeBalancer } from './balancer-facts.js'
 import { observeCertificateFiles } from './certificate-files.js'
 import { observeComponents } from './components/facts.js'
 import type { Connections } from './connections.js'
+import { describeDamage, findDamagedObjects } from './damaged-objects.js'
 import { observeEndpointName } from './endpoint-name.js'
 import { observeEtcdDisk } from './etcd-disk.js'
 import { findReachableExtraMembers, observeEtcd } from './etcd-facts.js'
@@ -47,6 +43,11 @@ import { observeMachine } from './machine-facts.js'
 import { queryNodeServices } from './node-services.js'
 import { toLeaseFacts, toNodeFacts, toPodFacts } from './objects.js'
 import { featureParts } from './of-features.js'
+import {
+  describeMissingPermission,
+  findMissingPermissions,
+  listPermissions,
+} from './permissions.js'
 import { isProbePod, listProbedMachines, queryProbes } from './probes.js'
 import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './restrictions.js'
 import { allowSlowScripts } from './slow-script.js'
@@ -79,7 +80,7 @@ export type Part =
   | 'extensions' // aggregated APIs
   | 'addons'
   | 'permissions'
-  | 'objects' // quorate's own objects that were deleted
+  | 'objects' // quorate's objects, and kubeadm's, that were deleted or damaged
   | 'web' // the test Service of type LoadBalancer
   | 'entries' // each node's route to the API
   | keyof typeof featureParts
@@ -318,6 +319,22 @@ const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> 
   return { blockedWrites: await findBlockedWrites(client, ctx.cluster, toCallOptions(ctx)) }
 }
 
+const collectPermissions = async (ctx: PartContext): Promise<PartObservation> => {
+  const missing = await queryAny(ctx, (client, call) =>
+    findMissingPermissions(client, listPermissions(ctx.cluster), call),
+  )
+
+  return { missingPermissions: missing.map(describeMissingPermission) }
+}
+
+const collectObjects = async (ctx: PartContext): Promise<PartObservation> => {
+  const damages = await queryAny(ctx, (client, call) =>
+    findDamagedObjects(client, ctx.cluster, call),
+  )
+
+  return { deletedObjects: damages.map(describeDamage) }
+}
+
 const collectDnsScale = async (ctx: PartContext): Promise<PartObservation> => {
   const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns/scale'
   const scale = await queryAny(ctx, (client, call) => client.find<Scale>(path, call))
@@ -453,12 +470,8 @@ export const partCollectors: Readonly<
       describeUnreadyAddons(client, ctx.cluster, call),
     ),
   }),
-  permissions: async (ctx) => ({ missingPermissions: await queryAny(ctx, findMissingPermissions) }),
-  objects: async (ctx) => ({
-    deletedObjects: await queryAny(ctx, (client, call) =>
-      findDeletedObjects(client, ctx.cluster, call),
-    ),
-  }),
+  permissions: collectPermissions,
+  objects: collectObjects,
   'dns-scale': collectDnsScale,
   'node-services': collectNodeServices,
   'api-addresses': collectApiAddresses,

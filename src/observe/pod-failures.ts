@@ -1,5 +1,7 @@
 // Reads the evidence that drain/stuck-pods.ts needs about the pods of a workload. Changes nothing.
 
+import { toPlainLine } from '../base/plain-line.js'
+import type { CallOptions } from '../client/http.js'
 import type { Controller } from '../client/kubernetes-controller.js'
 import type { KubernetesEvent } from '../client/kubernetes-event.js'
 import type { Node } from '../client/kubernetes-node.js'
@@ -24,12 +26,23 @@ const maxEventQueries = 5
 const listEvents = async (
   client: NodeClient,
   { metadata }: KubernetesObject,
+  call?: CallOptions,
 ): Promise<KubernetesEvent[]> => {
   const path = `/api/v1/namespaces/${metadata.namespace}/events`
   const fieldSelector = `involvedObject.uid=${metadata.uid}`
-  const { items } = await client.list<KubernetesEvent>(path, { fieldSelector })
+  const { items } = await client.list<KubernetesEvent>(path, { ...call, fieldSelector })
 
   return items.toSorted((a, b) => (a.lastTimestamp ?? '').localeCompare(b.lastTimestamp ?? ''))
+}
+
+/** The message of an object's latest event, if that is a warning. */
+export const readLastWarning = async (
+  client: NodeClient,
+  object: KubernetesObject,
+  call?: CallOptions,
+): Promise<string | undefined> => {
+  const { type, message } = (await listEvents(client, object, call)).at(-1) ?? {}
+  return type === 'Warning' && message ? toPlainLine(message) : undefined
 }
 
 /** Only events report a failed mount or sandbox. Any later event shows that the pod got further. */

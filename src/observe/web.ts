@@ -12,6 +12,7 @@ import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { probeNamespace } from '../render/probe.js'
 import { webName } from '../render/web.js'
 import type { WebResponse } from './live.js'
+import { readLastWarning } from './pod-failures.js'
 
 /** Sends a GET request like any client on the machines' network. Returns the body. */
 const httpGet = async (
@@ -86,7 +87,11 @@ export const queryTestWebServer = async (
 
   const status = service.status
   const address = status?.loadBalancer?.ingress?.[0]?.ip
-  if (!address) return { ok: false, detail: 'no address of the pool was handed out yet' }
+  if (!address) {
+    const warning = await readLastWarning(client, service, options).catch(fallBackTo(undefined))
+    const reason = warning ? ` (${warning})` : ''
+    return { ok: false, detail: `no address of the pool was handed out yet${reason}` }
+  }
 
   const announcements = await client
     .list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/servicel2statuses`, options)

@@ -6,6 +6,7 @@ import type { Cluster } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import { corednsObjects } from './coredns.js'
 import { kubeProxyObjects } from './kube-proxy-objects.js'
+import { renewalBinding } from './kubeadm-objects.js'
 import { kubernetesServiceObjects } from './kubernetes-service.js'
 import { probeObjects } from './probe.js'
 import { webObjects } from './web.js'
@@ -23,24 +24,10 @@ const adminBinding: KubernetesObject = {
   ],
 }
 
-/**
- * Approves the renewal of client certificates for kubelets. `kubeadm init phase bootstrap-token`
- * creates the same binding, but does not run for a hosted control plane.
- */
-const renewalBinding: KubernetesObject = {
-  ...adminBinding,
-  metadata: { name: 'kubeadm:node-autoapprove-certificate-rotation' },
-  roleRef: {
-    apiGroup: 'rbac.authorization.k8s.io',
-    kind: 'ClusterRole',
-    name: 'system:certificates.k8s.io:certificatesigningrequests:selfnodeclient',
-  },
-  subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'system:nodes' }],
-}
-
 /** All objects of a new cluster, in an order in which they can be applied. */
 export const clusterObjects = (cluster: Cluster): KubernetesObject[] => [
   adminBinding,
+  // kubeadm creates this binding, but does not run for a hosted control plane.
   ...(cluster.hosted ? [renewalBinding] : []),
   ...kubernetesServiceObjects(cluster),
   ...(hasKubeProxy(cluster) ? kubeProxyObjects(cluster) : []),

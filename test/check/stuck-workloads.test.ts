@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createStuckCheckFinder } from '../../src/check/stuck-workloads.js'
+import { createStuckCheckFinder, selectCause } from '../../src/check/stuck-workloads.js'
 import { describePodFailure } from '../../src/drain/stuck-pods.js'
 import { stacked } from '../render/support/clusters.js'
 
@@ -12,7 +12,12 @@ const daemonSet = {
 const noSandbox = { reason: 'FailedCreatePodSandBox', message: 'no address', lastTimestamp: '1' }
 
 /** Returns what is stuck within a minute, in which the test pod of w-1 stays pending. */
-const findStuck = async ({ machines = ['w-1'], generation = '2', events = [noSandbox] }) => {
+const findStuck = async ({
+  machines = ['w-1'],
+  generation = '2',
+  events = [noSandbox],
+  onRead = undefined,
+}) => {
   const pod = {
     metadata: {
       name: 'probe-1',
@@ -31,7 +36,10 @@ const findStuck = async ({ machines = ['w-1'], generation = '2', events = [noSan
 
   let nowMs = 0
   const clock = { nowMs: () => nowMs }
-  const find = createStuckCheckFinder({ cluster: stacked(), clock, api: async () => client })
+  const find = createStuckCheckFinder(
+    { cluster: stacked(), clock, api: async () => client },
+    onRead,
+  )
   for (; nowMs < 60_000; nowMs += 1000) {
     const [stuck] = await find([{ id: 'workload/ready', verdict: 'False', machines }])
     if (stuck) return `${stuck.checkId}: ${describePodFailure(stuck)}`
@@ -51,4 +59,16 @@ it.each([
   ['has got further since', { events: [{ reason: 'Pulling', lastTimestamp: '2' }, noSandbox] }],
 ])('ignores a pod that %s', async (_, state) => {
   expect(await findStuck(state)).toBeUndefined()
+})
+
+it.each([
+  ['Warning', 'is starting: MountVolume.SetUp failed: timed out'],
+  ['Normal', undefined],
+])('keeps waiting for a pod whose last event has the type %s', async (type, reason) => {
+  const events = [{ type, reason: 'Other', message: 'MountVolume.SetUp failed:\ntimed out' }]
+  const causes = []
+  const onRead = (failures) => causes.push(selectCause(failures)?.reason)
+
+  expect(await findStuck({ events, onRead })).toBeUndefined()
+  expect(new Set(causes)).toEqual(new Set([reason]))
 })

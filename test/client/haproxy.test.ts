@@ -23,10 +23,17 @@ it('reads rows by column name, with quoted fields', () => {
 })
 
 it('returns only servers', () => {
-  expect(parseHaproxyBackends(csv)).toEqual([
+  expect(parseHaproxyBackends(csv)).toMatchObject([
     { backend: 'apiservers', server: 'cp-1', status: 'UP', checkStatus: 'L7OK' },
     { backend: 'apiservers', server: 'cp-2', status: 'DOWN', checkStatus: 'L4CON' },
     { backend: 'apiservers', server: 'cp-3', status: 'no check', checkStatus: '' },
+  ])
+})
+
+it('returns the result of the last check, also while the next one runs', () => {
+  const header = '# pxname,svname,status,check_status,check_code,last_chk,'
+  expect(parseHaproxyBackends(`${header}\nreadyz,cp-1,DOWN,* L7STS,403,Forbidden,`)).toMatchObject([
+    { checkStatus: 'L7STS', checkCode: 403, checkMessage: 'Forbidden' },
   ])
 })
 

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { mapWithConcurrency } from '../../src/base/concurrency.js'
-import {
-  findBlockedWrites,
-  findDeletedObjects,
-  findMissingPermissions,
-  findUnavailableApiServices,
-} from '../../src/observe/api-health.js'
+import { findBlockedWrites, findUnavailableApiServices } from '../../src/observe/api-health.js'
 import { ApiServerPool } from '../../src/observe/api-server-pool.js'
+import {
+  describeDamage,
+  findDamagedObjects,
+  listInstalledObjects,
+} from '../../src/observe/damaged-objects.js'
 import { observePart } from '../../src/observe/parts.js'
+import { findMissingPermissions, listPermissions } from '../../src/observe/permissions.js'
 import { findTestPodRejection } from '../../src/observe/restrictions.js'
-import { clusterObjects } from '../../src/render/addons.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { demo } from '../support/demo.js'
@@ -30,7 +30,7 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     etcd = await EtcdCluster.start(binaries.etcd, 1)
     server = await ApiServer.start(binaries.apiServer, etcd)
     client = server.client
-    for (const object of clusterObjects(demo)) await client.apply(object)
+    for (const object of listInstalledObjects(demo)) await client.apply(object)
     for (const namespace of ['default', 'kube-system', 'quorate-system']) {
       await create('v1', 'ServiceAccount', 'default', namespace)
     }
@@ -73,8 +73,8 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   })
 
   it.each([
-    ['objects', (call) => findDeletedObjects(client, demo, call)],
-    ['permissions', (call) => findMissingPermissions(client, call)],
+    ['objects', (call) => findDamagedObjects(client, demo, call)],
+    ['permissions', (call) => findMissingPermissions(client, listPermissions(demo), call)],
   ])('about %s survive a late response', async (_, query) => {
     const send = client.raw.bind(client)
     const requestSpy = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
@@ -89,13 +89,15 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   })
 
   it('name a deleted object', async () => {
-    expect(await findDeletedObjects(client, demo, {})).toEqual([])
+    expect(await findDamagedObjects(client, demo, {})).toEqual([])
     await client.delete('/api/v1/namespaces/kube-system/configmaps/kube-proxy')
-    expect(await findDeletedObjects(client, demo, {})).toEqual(['ConfigMap kube-system/kube-proxy'])
+    expect((await findDamagedObjects(client, demo, {})).map(describeDamage)).toEqual([
+      'ConfigMap kube-system/kube-proxy is missing',
+    ])
   })
 
   it('contain no missing permission if everything is allowed', async () => {
-    expect(await findMissingPermissions(client, {})).toEqual([])
+    expect(await findMissingPermissions(client, listPermissions(demo), {})).toEqual([])
   })
 
   it('tell a policy that works from a webhook that is down', async () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { defaultCluster } from '../../src/config/init.js'
+import { buildConfigMap, kubeadmConfig, kubeletConfig } from '../../src/render/kubeadm-objects.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
 import { fakeFleet } from '../support/fake-machine.js'
@@ -8,10 +9,12 @@ import { withEachRequestTimingOut } from './support/slow-api.js'
 
 const cluster = defaultCluster()
 const { address, port } = cluster.endpoint
+const getObjectPath = async ({ kind, metadata }) =>
+  `/api/v1/namespaces/${metadata.namespace}/${kind.toLowerCase()}s/${metadata.name}`
 const infoPath = '/api/v1/namespaces/kube-public/configmaps/cluster-info'
 
 /**
- * An API server that stores ConfigMaps. `kubeadm` writes cluster-info like the real one: with the
+ * An API server that stores objects. `kubeadm` writes cluster-info like the real one: with the
  * server from admin.conf.
  */
 const setUp = () => {
@@ -23,9 +26,15 @@ const setUp = () => {
   const client = {
     host: cluster.machines[0]?.address,
     find: async (path: string) => configMaps.get(path),
-    apply: async () => {},
+    getObjectPath,
+    apply: async (object) => void configMaps.set(await getObjectPath(object), object),
+    delete: async (path: string) => configMaps.delete(path),
     patch: async (path: string, change: object) =>
-      void configMaps.set(path, { metadata: {}, ...configMaps.get(path), ...change }),
+      void configMaps.set(path, {
+        ...configMaps.get(path),
+        ...change,
+        metadata: { ...configMaps.get(path)?.metadata, ...change.metadata },
+      }),
   } as unknown as KubernetesClient
 
   const fleet = fakeFleet(cluster.machines, (script) => {
@@ -33,8 +42,11 @@ const setUp = () => {
 
     const kubeconfig = 'clusters:\n- cluster:\n    server: https://10.99.0.21:6443\n  name: ""\n'
     configMaps.set(infoPath, { metadata: {}, data: { kubeconfig } })
-    for (const name of ['kubeadm-config', 'kubelet-config']) {
-      configMaps.set(`/api/v1/namespaces/kube-system/configmaps/${name}`, { metadata: {} })
+    for (const map of [kubeadmConfig, kubeletConfig]) {
+      configMaps.set(
+        `/api/v1/namespaces/kube-system/configmaps/${map.name}`,
+        buildConfigMap(map, 'a'),
+      )
     }
 
     return {}

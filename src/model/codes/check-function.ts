@@ -47,21 +47,28 @@ server is down, no namespace can be deleted, and clients that discover all APIs 
 the server, or delete the APIService if you have uninstalled it.`,
   ),
   'Q5223 objects-deleted': defineCheckProblem(
-    'Managed objects are missing',
+    'Managed objects are missing or incomplete',
     '{apply}',
     `Running pods keep working for a while without their ConfigMap or ServiceAccount, but cannot
-restart without it.
+restart without it. Without the bindings that kubeadm creates, no kubelet can renew its certificate,
+and kubeadm join fails.
 
-To create the objects again:
-  {apply}`,
+To restore what was deleted or removed:
+  {apply}
+
+That keeps an object in which something was replaced. For it, quorate check names the command that
+adds what is missing.`,
   ),
   'Q5502 controller-not-permitted': defineCheckProblem(
-    'Scheduler or controller is missing an RBAC permission',
+    'Component is missing an RBAC permission',
     'find the cause: quorate kubectl get clusterrolebindings -l kubernetes.io/bootstrapping=rbac-defaults',
-    `The component still renews its lease, but cannot do its work: pods stay Pending, or are not
-created. Somebody has changed or deleted one of the default RBAC roles or bindings. An API server
-restores them when it starts, unless they have the annotation
-rbac.authorization.kubernetes.io/autoupdate: "false".`,
+    `The component runs, but cannot do its work: pods stay Pending or are not created, or kubelets
+cannot renew their certificates. system:anonymous stands for the health checks: without them, load
+balancers consider every API server down, and the kubelet keeps restarting it.
+
+Somebody has changed or deleted a role or a binding. quorate check names it, and the command that
+grants the permission again. An API server also restores its default roles and bindings when it
+starts, unless they have the annotation rbac.authorization.kubernetes.io/autoupdate: "false".`,
   ),
   'Q5954 machine-would-not-start': defineCheckProblem(
     'Machine would not work after a reboot',

@@ -202,7 +202,8 @@ If it stops again, find out why:
     'find the cause: quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
     `Each load balancer checks /readyz on every API server. L4CON and L4TOUT: no connection. L6RSP:
 TLS failed, because the certificate has the wrong CA or does not have the name among its SANs.
-L7STS: the API server responded, but is not ready. MAINT and DRAIN: an operator set this state.
+L7STS: the API server responded with another status than 200. With 500 it is not ready; with 401 or
+403 it refuses the check, which has no credentials. MAINT and DRAIN: an operator set this state.
 
 If only one load balancer reports this and the API server is ready, check the network between these
 two machines.`,

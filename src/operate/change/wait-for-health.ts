@@ -1,10 +1,15 @@
 // Waits for health checks and components during a change. A wait ends early if a component or a pod
-// that it needs has finally failed.
+// that it needs has finally failed, or if a setting keeps a check from passing.
 
 import { unlessHopeless } from '../../base/unless-hopeless.js'
 import { until } from '../../base/until.js'
-import { createStuckCheckFinder } from '../../check/stuck-workloads.js'
+import {
+  createStuckCheckFinder,
+  type StuckCheck,
+  selectCause,
+} from '../../check/stuck-workloads.js'
 import { type WaitOptions, type WaitResult, waitForChecks } from '../../check/wait.js'
+import { describePodFailure } from '../../drain/stuck-pods.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { ProblemError } from '../../model/problem.js'
@@ -17,6 +22,7 @@ import { type ComponentCause, findComponentCauses } from '../../steps/diagnosis/
 import { collectEvidence, readComponents } from '../../steps/diagnosis/evidence.js'
 import { explainFailedChecks } from '../../steps/diagnosis/explain.js'
 import { diagnoseSystemPod } from '../../steps/diagnosis/pods.js'
+import { createSettingErrorFinder } from '../../steps/diagnosis/settings.js'
 import {
   type ComponentNeed,
   createComponentErrorFinder,
@@ -42,9 +48,11 @@ const listNeeds = (
 /** Returns a function that takes the pending checks, and finds the error that ends the wait. */
 const createErrorFinder = (
   ctx: StepContext,
+  onPodFailures: (failures: readonly StuckCheck[]) => void,
 ): ((pending: readonly CheckResult[]) => Promise<Error | undefined>) => {
   const findComponentError = createComponentErrorFinder(ctx)
-  const findStuckPods = createStuckCheckFinder(ctx)
+  const findStuckPods = createStuckCheckFinder(ctx, onPodFailures)
+  const findSettingError = createSettingErrorFinder(ctx)
 
   return async (pending) => {
     // That step, or one after it, may be the repair.
@@ -54,6 +62,9 @@ const createErrorFinder = (
       pending.flatMap((result) => listNeeds(ctx, result)),
     )
     if (componentError) return componentError
+
+    const settingError = await findSettingError(pending)
+    if (settingError) return settingError
 
     const [stuck] = await findStuckPods(pending)
     const problem = pending.find(({ id }) => id === stuck?.checkId)?.problem
@@ -90,10 +101,19 @@ export const waitForHealth = async (
     options.onChange?.(result)
   }
 
-  const findError = createErrorFinder(ctx)
+  let podFailures: readonly StuckCheck[] = []
+  const describeCause = ({ id }: CheckResult): string | undefined => {
+    const cause = selectCause(podFailures.filter(({ checkId }) => checkId === id))
+    return cause && describePodFailure(cause)
+  }
+
+  const findError = createErrorFinder(ctx, (failures) => {
+    podFailures = failures
+  })
   const outcome = await unlessHopeless(
     { signal: ctx.signal, findError: () => findError([...pending.values()]) },
-    (signal) => waitForChecks({ ...observeOptions, signal }, { ...options, onChange }),
+    (signal) =>
+      waitForChecks({ ...observeOptions, signal }, { ...options, onChange, describeCause }),
   )
   if (outcome.ok) return outcome
 

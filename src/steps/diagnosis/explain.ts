@@ -12,6 +12,7 @@ import { buildDiagnosis } from './advice.js'
 import { type ComponentCause, findComponentCauses } from './causes.js'
 import { collectEvidence, selectMachines } from './evidence.js'
 import { diagnoseCheckPods } from './pods.js'
+import { diagnoseSettings } from './settings.js'
 
 const isProblem = ({ code }: Problem, names: readonly ProblemName[]): boolean =>
   names.some((name) => problemCodes[name] === code)
@@ -64,7 +65,9 @@ const explainCheck = async (
   const unready = isComplete && problem.data.component ? [String(problem.data.component)] : []
 
   const diagnosis =
-    (await diagnose(ctx, reachable, unready, isRelevant)) ?? (await diagnoseCheckPods(ctx, result))
+    (await diagnoseSettings(ctx, result)) ??
+    (await diagnose(ctx, reachable, unready, isRelevant)) ??
+    (await diagnoseCheckPods(ctx, result))
   return diagnosis ? { ...result, problem: { ...problem, diagnosis } } : result
 }
 

@@ -1,7 +1,8 @@
 // Diagnoses the components that run as ordinary pods, such as CoreDNS and kube-proxy.
 
+import { toPlainLine } from '../../base/plain-line.js'
 import { fallBackTo } from '../../base/trace.js'
-import { listWorkloadPaths, readCheckFailures } from '../../check/stuck-workloads.js'
+import { listWorkloadPaths, readCheckFailures, selectCause } from '../../check/stuck-workloads.js'
 import { describePodFailure, type PodFailure } from '../../drain/stuck-pods.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
@@ -25,7 +26,7 @@ export const diagnoseSystemPod = async (
   ctx: StepContext,
   failure: PodFailure,
 ): Promise<Diagnosis> => {
-  const text = describePodFailure(failure)
+  const text = toPlainLine(describePodFailure(failure), 600)
   const log = await readFatalLine(ctx, failure).catch(fallBackTo(''))
   if (!log) return { causes: [{ text }] }
 
@@ -35,7 +36,7 @@ export const diagnoseSystemPod = async (
   return ctx.cluster.observed ? { causes } : { causes, hint: formatHint(hint) }
 }
 
-/** Undefined unless a pod that the check needs has an error. */
+/** Undefined unless a pod that the check needs has an error or a warning. */
 export const diagnoseCheckPods = async (
   ctx: StepContext,
   result: CheckResult,
@@ -46,6 +47,6 @@ export const diagnoseCheckPods = async (
   if (!client) return undefined
 
   const failures = await readCheckFailures(client, ctx.cluster, result).catch(fallBackTo([]))
-  const failure = failures.find(({ kind }) => kind !== 'starting' && kind !== 'terminating')
+  const failure = selectCause(failures)
   return failure && diagnoseSystemPod(ctx, failure)
 }

@@ -7,8 +7,8 @@ import type { Machine } from '../../../src/machine/machine.js'
 import { type Cluster, controlPlanes, etcdMachines } from '../../../src/model/cluster.js'
 import type { Observed } from '../../../src/model/observed.js'
 import { problemError } from '../../../src/model/problem.js'
+import { listInstalledObjects } from '../../../src/observe/damaged-objects.js'
 import type { Live } from '../../../src/observe/live.js'
-import { clusterObjects } from '../../../src/render/addons.js'
 import { TestCa } from '../../client/support/certificates.js'
 import { healthyLive, healthyObserved } from './healthy.js'
 
@@ -230,13 +230,13 @@ export class SimulatedCluster {
     if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews')) {
       return [201, { status: { allowed: true } }]
     }
-    if (
-      clusterObjects(this.cluster).some(({ metadata }) =>
-        pathname.endsWith(`/${encodeURIComponent(metadata.name)}`),
-      )
-    ) {
-      return [200, {}]
-    }
+    const object = listInstalledObjects(this.cluster).find(
+      ({ kind, metadata }) =>
+        pathname.includes(`/${kind.toLowerCase()}`) &&
+        pathname.endsWith(`s/${encodeURIComponent(metadata.name)}`) &&
+        (!/Role$/.test(kind) || !pathname.includes('bindings/')),
+    )
+    if (object) return [200, object]
 
     return [404, { code: 404, reason: 'NotFound', message: pathname }]
   }

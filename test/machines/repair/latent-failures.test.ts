@@ -250,7 +250,7 @@ describe('check', () => {
     )
 
     const failures = await readFailures()
-    expect(failures['cluster/objects']).toBe('ConfigMap kube-system/kube-proxy')
+    expect(failures['cluster/objects']).toBe('ConfigMap kube-system/kube-proxy is missing')
     expect(failures['machines/startup']).toMatch(
       /lb-1: haproxy rejects.*lb-2: keepalived rejects.*w-1: kubelet.service is disabled/,
     )

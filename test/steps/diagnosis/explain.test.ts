@@ -14,6 +14,7 @@ const stoppedKubelet = 'component kubelet.service\nunit loaded inactive 0 '
 const createContext = (outputs, { hasQuorum = true, credentials = [], cluster = demo } = {}) => ({
   cluster,
   etcd: hasQuorum ? [{ client: { memberList: async () => [] } }] : [],
+  api: async () => undefined,
   desired: async () => credentials.map((path) => ({ path, content: '-----BEGIN CERTIFICATE' })),
   fleet: {
     machine: (name) => ({

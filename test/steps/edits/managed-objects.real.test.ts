@@ -1,4 +1,10 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import {
+  buildConfigMap,
+  clusterInfo,
+  kubeadmConfig,
+  kubeletConfig,
+} from '../../../src/render/kubeadm-objects.js'
 import { applyNetworkPlugin, declareObjects } from '../../../src/steps/cluster-objects.js'
 import { uploadKubeadmConfig } from '../../../src/steps/kubeadm-records.js'
 import { clusterWithPool } from '../../check/support/healthy.js'
@@ -240,20 +246,17 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('stop kubeadm from replacing its ConfigMaps, if it has something new', async () => {
-      for (const name of ['kubeadm-config', 'kubelet-config']) {
-        await server.client.create({
-          apiVersion: 'v1',
-          kind: 'ConfigMap',
-          metadata: { name, namespace: 'kube-system' },
-          data: { a: '1' },
-        })
+      for (const map of [kubeadmConfig, kubeletConfig, clusterInfo]) {
+        await server.client.create(buildConfigMap(map, '1'))
       }
 
       await uploadKubeadmConfig.run(ctx(), '')
-      await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', { data: { a: '2' } })
+      await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', {
+        data: { kubelet: '2' },
+      })
       expect(await uploadKubeadmConfig.observe(ctx(), '')).toMatchObject({
         state: 'done',
-        edits: [{ kept: true, lines: expect.arrayContaining(['+  a: "2"']) }],
+        edits: [{ kept: true, lines: expect.arrayContaining(['+  kubelet: "2"']) }],
       })
 
       const withNewCA = ctx(
