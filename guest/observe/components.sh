@@ -7,8 +7,11 @@
 #   pods         static pods, separated by spaces
 #   directories  where the components write, separated by spaces
 #   suspects     units and pods whose log is read in any case
+#   proxy        the unit of a balancer's proxy, or empty
+#   proxy_url    where that responds while it works
 #   records      the directory with the files as quorate last wrote them
 : "${units?}" "${pods?}" "${directories:?}" "${suspects?}" "${records:?}"
+: "${proxy?}" "${proxy_url?}"
 
 PATH=$PATH:/usr/local/bin
 exec 2>/dev/null
@@ -33,7 +36,9 @@ report_process() {
 # containerd keeps running if its plugin for Kubernetes fails to load. That plugin watches the CNI
 # directory, so the log is read only if the process watches nothing.
 report_plugin_error() {
-  [ -z "$(find "/proc/$1/fd" -lname '*inotify*' -print -quit)" ] || return 0
+  for descriptor in $(find "/proc/$1/fd" -lname '*inotify*' -printf '%f\n'); do
+    ! grep -q '^inotify wd' "/proc/$1/fdinfo/$descriptor" || return 0
+  done
   line=$(
     timeout 5 journalctl --quiet --no-pager --boot --output=cat "_PID=$1" | head -n 400 |
       grep -m 1 -E 'failed to load plugin.*containerd\.(cri|grpc\.v1\.cri)'
@@ -41,6 +46,12 @@ report_plugin_error() {
 
   has_failure=yes
   printf 'plugin-error %s\n' "$line"
+}
+
+# The status 7 of curl is a refused connection, 22 an error response, and 28 a timeout.
+report_proxy() {
+  curl -q -sf --noproxy '*' -o /dev/null --max-time 2 "$proxy_url"
+  case $? in 7 | 22 | 28) echo unresponsive ;; esac
 }
 
 report_unit() {
@@ -54,6 +65,7 @@ report_unit() {
   fi
 
   has_failure=yes
+  [ "$unit $active" != "$proxy active" ] || ! is_suspect "$unit" || report_proxy
   unit_lines "$unit"
 }
 
@@ -139,8 +151,12 @@ if [ -n "$has_failure" ]; then
 
   find "$records" -type f -size +0 -printf '/%P\n' | while IFS= read -r path; do
     ! cmp -s "$path" "$records$path" || continue
-    if grep -qa '[[:graph:]]' "$path"; then echo "edited $path"; else echo "missing $path"; fi
+    grep -qa '[[:graph:]]' "$path" || { echo "missing $path"; continue; }
+    echo "edited $path"
+    stat -L -c 'changed %n %.3Z' "$path"
   done
+
+  [ ! -e /run/quorate-reach/cut-off ] || echo cut-off
 
   for unit in $units; do
     for path in /etc/systemd/system/"$unit".d/*.conf /etc/default/"${unit%.*}" \

@@ -500,7 +500,7 @@ export const waitForApi: StepWork = {
 
     await unlessComponentsFail(
       ctx,
-      [{ machines, checkId: 'control-plane/ready' }, needEtcdQuorum(ctx)],
+      [{ machines, checkId: 'control-plane/ready', isUnmet: true }, needEtcdQuorum(ctx)],
       wait,
     )
   },

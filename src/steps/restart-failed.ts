@@ -7,11 +7,9 @@ import { affectsCheck } from '../observe/components/catalog.js'
 import type { ComponentFacts, MachineComponents } from '../observe/components/facts.js'
 import { findComponentFailure, isLastingFailure } from '../observe/components/failures.js'
 import type { StepContext } from './context.js'
+import { kubeletStartupSeconds } from './diagnosis/causes.js'
 import { readComponents } from './diagnosis/evidence.js'
 import type { StepWork } from './step.js'
-
-/** A kubelet that is younger may still be starting its static pods, as after a boot. */
-const kubeletStartupSeconds = 30
 
 /** A longer pause between two starts can grow to five minutes. */
 const shortBackOffSeconds = 15

@@ -29,6 +29,8 @@ export interface ManagerFiles {
   binaries: Readonly<Record<string, string>>
   /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
   helpers: readonly string[]
+  /** The files of its helpers, and the scripts that it runs. */
+  helperPaths: readonly string[]
   /**
    * Units that the network unit of every machine names in `Before=`. A new one would restart that
    * unit in all clusters: use a drop-in.

@@ -1,7 +1,10 @@
 // The components that run on a machine, and where each keeps its configuration and its data.
 
 import { type Cluster, hasEtcdPod, isNode, type MachineSpec } from '../../model/cluster.js'
+import { libexec } from '../../model/managed-file.js'
 import { getProxyKind } from '../../model/proxy.js'
+import { apiSocket } from '../../render/api-socket.js'
+import { cniConfigPath } from '../../render/cni.js'
 import { getProxyBinding } from '../../render/endpoint.js'
 import { etcdConfigPath, etcdDataDir } from '../../render/etcd.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
@@ -31,6 +34,7 @@ const defineService = (
     `/etc/default/${name}`,
     `/etc/sysconfig/${name}`,
     `/etc/systemd/system/${name}.service`,
+    `${libexec}/${name}-`,
   ],
   affects,
 })
@@ -47,7 +51,10 @@ const nodeAreas = [...etcdAreas, 'nodes', 'dns', 'workload']
 const balancerAreas = ['balancer', 'virtual-ip', 'endpoint']
 
 const nodeComponents: readonly Component[] = [
-  { ...defineService('containerd', nodeAreas), dataDirectory: '/var/lib/containerd' },
+  {
+    ...defineService('containerd', nodeAreas, [cniConfigPath]),
+    dataDirectory: '/var/lib/containerd',
+  },
   {
     ...defineService('kubelet', nodeAreas, ['/var/lib/kubelet/', '/etc/kubernetes/kubelet.conf']),
     dataDirectory: '/var/lib/kubelet',
@@ -79,9 +86,14 @@ export const listComponents = (cluster: Cluster, machine: MachineSpec): Componen
   if (roles.includes('control-plane')) components.push(...controlPlaneComponents)
 
   if (getProxyBinding(cluster, machine)) {
-    const managerUnits = getVipManager(cluster)?.units ?? []
-    const names = [getProxyKind(cluster), ...managerUnits.map(toComponentName)]
-    components.push(...names.map((name) => defineService(name, balancerAreas)))
+    const socketPath = `/etc/systemd/system/${apiSocket}`
+    components.push(defineService(getProxyKind(cluster), balancerAreas, [socketPath]))
+
+    const { units = [], files } = getVipManager(cluster) ?? {}
+    for (const unit of units) {
+      const helperPaths = unit === units.at(-1) ? files?.helperPaths : []
+      components.push(defineService(toComponentName(unit), balancerAreas, helperPaths))
+    }
   }
 
   return components

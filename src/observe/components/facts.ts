@@ -7,6 +7,8 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { recordsDirectory } from '../../model/managed-file.js'
+import { getProxyKind, proxyAlivePath, proxyAlivePort } from '../../model/proxy.js'
+import { getProxyBinding } from '../../render/endpoint.js'
 import { type Component, listComponents } from './catalog.js'
 import { type LogLine, listPublicNames, parseLogLine } from './log-line.js'
 
@@ -32,6 +34,8 @@ export interface ComponentFacts extends Component {
   /** An error with which it keeps running, but is of no use. */
   startupError?: LogLine | undefined
   wasOomKilled?: boolean
+  /** A balancer's proxy runs, but fails its own health check. Tested only for a suspect. */
+  isUnresponsive?: boolean
 }
 
 export interface DiskFacts {
@@ -54,6 +58,10 @@ export interface MachineComponents {
    * Only `read-only` is collected while all components run.
    */
   paths: Record<'edited' | 'missing' | 'unmanaged' | 'shared' | 'unmounted' | 'read-only', string[]>
+  /** When each edited file last changed, in seconds since 1970. */
+  changeTimes?: Readonly<Record<string, number>>
+  /** The balancer has given up the virtual IP, because it cannot reach the other machines. */
+  isCutOff?: boolean
 }
 
 const createEmptyFacts = (machine: string): MachineComponents => ({
@@ -100,6 +108,8 @@ const parseComponent = (
       facts.lastError = toLogLine(values)
     } else if (tag === 'plugin-error') {
       facts.startupError = toLogLine(values)
+    } else if (tag === 'unresponsive') {
+      facts.isUnresponsive = true
     }
   }
 
@@ -143,6 +153,10 @@ export const parseComponents = (
 
   for (const [tag, paths] of Object.entries(facts.paths)) paths.push(...getValues(tag))
   facts.disks = getValues('disk').map(parseDisk)
+  facts.isCutOff = /^cut-off$/m.test(output)
+
+  const changes = getValues('changed').map((line) => line.split(' '))
+  facts.changeTimes = Object.fromEntries(changes.map(([path, time]) => [path, Number(time)]))
 
   const [availableKiB] = getValues('memory')
   return availableKiB ? { ...facts, availableMemoryBytes: Number(availableKiB) * 1024 } : facts
@@ -170,11 +184,15 @@ export const observeComponents = async (
     components.filter(matches).map(getId).join(' ')
 
   const dataDirectories = components.flatMap(({ dataDirectory }) => dataDirectory ?? [])
+  // A node's own proxy has no health check.
+  const isBalancer = getProxyBinding(cluster, machine) !== 'loopback'
   const parameters = {
     units: listIds(({ unit }) => unit !== undefined),
     pods: listIds(({ unit }) => unit === undefined),
     suspects: listIds(({ name }) => suspects.includes(name)),
     directories: [...dataDirectories, ...sharedDirectories].join(' '),
+    proxy: isBalancer ? `${getProxyKind(cluster)}.service` : '',
+    proxy_url: `http://127.0.0.1:${proxyAlivePort}${proxyAlivePath}`,
     records: recordsDirectory,
   }
   const script = guestScript(

@@ -3,9 +3,11 @@
 import { filterLog } from '../../log-filter/log.js'
 import type { PublicNames } from '../../log-filter/tokens.js'
 import type { Cluster } from '../../model/cluster.js'
+import { findKernelLimit, type KernelLimit } from './kernel-limits.js'
 
 /** What a line complains about. With `dependency`, the component may recover by itself. */
 export type LogTopic =
+  | 'limit'
   | 'space'
   | 'host'
   | 'port'
@@ -20,6 +22,8 @@ export interface LogLine {
   /** Without secrets, and without the time, so that equal errors have equal texts. */
   text: string
   topic: LogTopic
+  /** Present if the topic is `limit`. */
+  limit?: KernelLimit
   /** The paths in the line. They are not filtered, so they are only for comparisons. */
   paths: readonly string[]
 }
@@ -29,7 +33,7 @@ const topics: readonly [LogTopic, RegExp][] = [
   ['space', /no space left|disk quota exceeded/i],
   [
     'host',
-    /read-only file system|input\/output error|too many open files|cannot allocate|out of memory|permission denied/i,
+    /read-only file system|input\/output error|cannot allocate|out of memory|permission denied/i,
   ],
   ['port', /address already in use/i],
   [
@@ -74,7 +78,11 @@ export const parseLogLine = (line: string, names: PublicNames): LogLine => {
   const filtered = filterLog(message, names).replace(klogHeader, '').replace(irrelevantField, '')
 
   const withoutStack = message.replace(/"stacktrace":.*/, '')
-  const [topic = 'other'] = topics.find(([, pattern]) => pattern.test(withoutStack)) ?? []
+  const parsed = { text: filtered.trim().slice(0, maxLength), paths: findPaths(withoutStack) }
 
-  return { text: filtered.trim().slice(0, maxLength), topic, paths: findPaths(withoutStack) }
+  const limit = findKernelLimit(withoutStack)
+  if (limit) return { ...parsed, topic: 'limit', limit }
+
+  const [topic = 'other'] = topics.find(([, pattern]) => pattern.test(withoutStack)) ?? []
+  return { ...parsed, topic }
 }

@@ -26,6 +26,7 @@ import { createSettingErrorFinder } from '../../steps/diagnosis/settings.js'
 import {
   type ComponentNeed,
   createComponentErrorFinder,
+  createEditErrorFinder,
   watchComponents,
 } from '../../steps/diagnosis/watch.js'
 import { listUnfinishedSteps } from '../../steps/unfinished-steps.js'
@@ -53,6 +54,7 @@ const createErrorFinder = (
   const findComponentError = createComponentErrorFinder(ctx)
   const findStuckPods = createStuckCheckFinder(ctx, onPodFailures)
   const findSettingError = createSettingErrorFinder(ctx)
+  const findEditError = createEditErrorFinder(ctx)
 
   return async (pending) => {
     // That step, or one after it, may be the repair.
@@ -68,7 +70,7 @@ const createErrorFinder = (
 
     const [stuck] = await findStuckPods(pending)
     const problem = pending.find(({ id }) => id === stuck?.checkId)?.problem
-    if (!stuck || !problem) return undefined
+    if (!stuck || !problem) return findEditError(pending)
 
     return new ProblemError({
       ...problem,

@@ -1,13 +1,13 @@
 // Puts causes into words, and names the command that repairs the first of them.
 
 import { readMemberList } from '../../etcd/members.js'
-import { formatShellCommand } from '../../machine/process.js'
-import { formatSshHint } from '../../machine/ssh-hint.js'
 import { etcdMachines, quorumSize } from '../../model/cluster.js'
 import { formatHint } from '../../model/hint-context.js'
 import { type Diagnosis, type Problem, problem } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
 import { type ComponentCause, summariseCause } from './causes.js'
+import { adviseOnLimit } from './limit-advice.js'
+import { adviseOnRestore, type FileRestore } from './restore-advice.js'
 
 const maxShownCauses = 3
 
@@ -33,6 +33,11 @@ const adviseOnEtcdData = async (
 const hasDamagedEtcd = ({ component, repair }: ComponentCause): boolean =>
   component.name === 'etcd' && repair.kind === 'replace-data'
 
+const listRestores = (causes: readonly ComponentCause[]): FileRestore[] =>
+  causes.flatMap(({ machine, component, repair }) =>
+    repair.kind === 'replace-file' ? { machine, component, path: repair.path } : [],
+  )
+
 const advise = async (ctx: StepContext, causes: readonly ComponentCause[]): Promise<string> => {
   // Every other repair may bring back the quorum that the replacement of etcd's data needs.
   const cause = causes.find((candidate) => !hasDamagedEtcd(candidate))
@@ -46,11 +51,11 @@ const advise = async (ctx: StepContext, causes: readonly ComponentCause[]): Prom
       return `quorate machine replace ${machine}`
     case 'manual':
       return afterManualAction(repair.action)
-    case 'replace-files': {
-      // --overwrite would also replace the edits of all other files and objects.
-      const move = formatShellCommand(['mv', '--backup=numbered', ...repair.paths, '/root/'])
-      return `${formatSshHint(ctx.cluster, machine, move)} && {apply}`
-    }
+    case 'raise-limit':
+      return adviseOnLimit(ctx, machine, repair.limit)
+    case 'replace-file':
+      // The advice touches no file that the user has not been shown.
+      return adviseOnRestore(ctx, listRestores(causes.slice(0, maxShownCauses)))
   }
 }
 

@@ -7,13 +7,16 @@ import {
   findComponentFailure,
   findShortage,
 } from '../../observe/components/failures.js'
+import type { KernelLimit } from '../../observe/components/kernel-limits.js'
 import type { LogLine } from '../../observe/components/log-line.js'
+import { type FileEdit, findNewestEdit, isFileOf, isQuoted, selectEdit } from './edits.js'
 
 export type Repair =
   /** `apply` starts components, and restores missing files, credentials, binaries and images. */
   | { kind: 'apply' }
-  /** `apply` keeps these files, so they have to be moved away first. */
-  | { kind: 'replace-files'; paths: readonly string[] }
+  /** `apply` keeps this file, so it has to be set aside first. */
+  | { kind: 'replace-file'; path: string }
+  | { kind: 'raise-limit'; limit: KernelLimit }
   | { kind: 'replace-data' }
   /** No command of quorate helps before the user has done this. */
   | { kind: 'manual'; action: string }
@@ -26,14 +29,18 @@ export interface ComponentCause {
   /** What is wrong on the machine, if that is known. */
   finding?: string
   repair: Repair
+  /** The finding is true, but may have nothing to do with the failure. */
+  isGuess?: boolean
 }
 
-type Conclusion = Pick<ComponentCause, 'finding' | 'repair'>
+type Conclusion = Pick<ComponentCause, 'finding' | 'repair' | 'isGuess'>
 type Symptom = Omit<ComponentCause, keyof Conclusion>
 
 /** The facts of a machine, with the credentials that differ from those that quorate has issued. */
 export interface MachineEvidence extends MachineComponents {
   changedCredentials: readonly string[]
+  /** The edits that change more than comments. */
+  edits: readonly FileEdit[]
   /** The machine was taken over with the user's own binaries, which quorate cannot restore. */
   keepsBinaries: boolean
 }
@@ -48,7 +55,7 @@ const selectFiles = (paths: readonly string[], { component, line }: Symptom): st
   const namedPaths = paths.filter((path) => line?.paths.includes(path))
   if (namedPaths.length > 0) return namedPaths
 
-  return paths.filter((path) => component.configPaths.some((start) => path.startsWith(start)))
+  return paths.filter((path) => isFileOf(component, path))
 }
 
 const findExhaustedResource: CauseFinder = ({ component }, evidence) => {
@@ -59,6 +66,44 @@ const findExhaustedResource: CauseFinder = ({ component }, evidence) => {
 const findMissingFile: CauseFinder = (symptom, { paths }) => {
   const [path] = selectFiles(paths.missing, symptom)
   return path ? { finding: `${path} is missing or empty`, repair: apply } : undefined
+}
+
+export const concludeEdit = ({ path }: FileEdit): Conclusion => ({
+  finding: `somebody has edited ${path}`,
+  repair: { kind: 'replace-file', path },
+})
+
+const findKernelLimit: CauseFinder = ({ line }) =>
+  line?.limit && {
+    finding: `it has run out of ${line.limit.resource}`,
+    repair: { kind: 'raise-limit', limit: line.limit },
+  }
+
+/** A kubelet that is younger may still be starting its static pods, as after a boot. */
+export const kubeletStartupSeconds = 30
+
+/**
+ * An edit comes before other explanations if the component complains about what it has added, such
+ * as a port, or if the kubelet does not even try to run the pod.
+ */
+const findEvidentEdit: CauseFinder = ({ component, failure, line }, { edits, components }) => {
+  const edit = selectEdit(edits, component, line)
+  if (edit && line?.topic === 'port' && isQuoted(edit, line)) return concludeEdit(edit)
+
+  const kubelet = components.find(({ name }) => name === 'kubelet')
+  if (!component.isStaticPod || !kubelet?.process) return undefined
+
+  // The reason can also be in the settings of containerd, such as its sandbox image.
+  if (failure === 'cannot start') {
+    const quotedEdit = edits.find((candidate) => isQuoted(candidate, line))
+    return quotedEdit && concludeEdit(quotedEdit)
+  }
+
+  const isNeverStarted = failure === 'is stopped' && !component.podRestarts
+  if (!isNeverStarted || kubelet.process.ageSeconds < kubeletStartupSeconds) return undefined
+
+  const cause = edit ?? selectEdit(edits, kubelet, undefined)
+  return cause && concludeEdit(cause)
 }
 
 const findStop: CauseFinder = ({ failure }) =>
@@ -124,20 +169,43 @@ const findBadBinary: CauseFinder = (
   if (/no such file/i.test(line?.text ?? ''))
     return { finding: `${path} is missing`, repair: apply }
 
-  return { finding: `${path} is damaged`, repair: { kind: 'replace-files', paths: [path] } }
+  return { finding: `${path} is damaged`, repair: { kind: 'replace-file', path } }
 }
 
-const findEdit: CauseFinder = (symptom, evidence) => {
-  const paths = selectFiles(evidence.paths.edited, symptom)
-  if (paths.length === 0) return undefined
+const findEdit: CauseFinder = ({ component, failure, line }, { edits }) => {
+  const edit = selectEdit(edits, component, line)
+  if (!edit) return undefined
 
-  const { failure, line } = symptom
-  const finding = `somebody has edited ${paths.join(' and ')}`
-  // An edit can be months old, and the log may point elsewhere.
-  const isLikelyCause = failure !== 'is not ready' && (line?.topic ?? 'other') === 'other'
-  if (isLikelyCause) return { finding, repair: { kind: 'replace-files', paths } }
+  // An image can be missing whatever the file says, and `apply` loads it again.
+  const changesImage = edit.addedLines.some((added) => /image|sandbox/.test(added))
+  if (line?.topic === 'image' && !changesImage) return undefined
 
-  return { finding, repair: manually('if the edit is the cause, undo it (quorate plan shows it)') }
+  // An edit can be months old. suspects.ts finds out whether another component is the cause.
+  const mayDependOnOthers = failure === 'is not ready' || line?.topic === 'dependency'
+  const isEvident = failure !== 'is not ready' && isQuoted(edit, line)
+  if (isEvident || !mayDependOnOthers) return concludeEdit(edit)
+
+  const repair = manually('if the edit is the cause, undo it (quorate plan shows it)')
+  return { ...concludeEdit(edit), repair, isGuess: true }
+}
+
+const containerdStartupSeconds = 10
+
+/** The kubelet survives without the API, so what it misses is a containerd that it cannot reach. */
+const findRuntimeEdit: CauseFinder = ({ component, failure, line }, { edits, components }) => {
+  const containerd = components.find(({ name }) => name === 'containerd')
+  const missesRuntime =
+    component.name === 'kubelet' && failure === 'keeps exiting' && line?.topic === 'dependency'
+  if (!missesRuntime || !containerd?.process || findComponentFailure(containerd)) return undefined
+
+  // The kubelet may have exited while containerd was still away.
+  const exitAgeSeconds = component.exits[0]?.ageSeconds ?? 0
+  if (exitAgeSeconds + containerdStartupSeconds > containerd.process.ageSeconds) return undefined
+
+  const edit = findNewestEdit(
+    [component, containerd].flatMap((suspect) => selectEdit(edits, suspect, line) ?? []),
+  )
+  return edit && concludeEdit(edit)
 }
 
 const findAnyRestorableFile: CauseFinder = ({ line }, { paths, changedCredentials }) => {
@@ -162,12 +230,15 @@ const findUserFile: CauseFinder = (symptom, { paths }) => {
 const causeFinders: readonly CauseFinder[] = [
   findExhaustedResource,
   findMissingFile,
+  findKernelLimit,
+  findEvidentEdit,
   findStop,
   findHostObstacle,
   findBadCredential,
   findBadData,
   findBadBinary,
   findEtcdPanic,
+  findRuntimeEdit,
   findEdit,
   findAnyRestorableFile,
   findTransientFailure,
@@ -229,6 +300,10 @@ export const findComponentCauses = (
 
   return [...down, ...running]
 }
+
+/** Whether a cause only says that the component waits for something, and not why. */
+export const isInconclusive = ({ failure, line, finding, isGuess }: ComponentCause): boolean =>
+  (failure === 'is not ready' || line?.topic === 'dependency') && (!finding || isGuess === true)
 
 /** Such as "etcd keeps exiting, and the disk of /var/lib/etcd is full (0 MiB free)". */
 export const summariseCause = ({ component, failure, finding }: ComponentCause): string =>

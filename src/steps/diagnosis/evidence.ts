@@ -11,6 +11,7 @@ import { observeMachine } from '../../observe/machine-facts.js'
 import type { StepContext } from '../context.js'
 import { isCredential } from '../edits/managed-files.js'
 import type { MachineEvidence } from './causes.js'
+import { type FileEdit, readEdit } from './edits.js'
 
 const timeoutMs = 12_000
 
@@ -51,6 +52,16 @@ const findChangedCredentials = async (ctx: StepContext, machine: string): Promis
     .map(({ path }) => path)
 }
 
+const readEdits = async (
+  { fleet }: StepContext,
+  { machine, paths, changeTimes }: MachineComponents,
+): Promise<FileEdit[]> => {
+  const edits = await Promise.all(
+    paths.edited.map((path) => readEdit(fleet.machine(machine), path, changeTimes?.[path])),
+  )
+  return edits.filter((edit) => edit !== undefined)
+}
+
 /** Changes nothing. A machine that does not respond has no components in the result. */
 export const collectEvidence = async (
   ctx: StepContext,
@@ -60,8 +71,8 @@ export const collectEvidence = async (
   const keepsBinaries = getMachineByName(ctx.cluster.machines, machine).keep !== undefined
   const facts = { ...(await readComponents(ctx, machine, suspects)), keepsBinaries }
   const hasFailure = suspects.length > 0 || facts.components.some(findComponentFailure)
-  if (facts.error || !hasFailure) return { ...facts, changedCredentials: [] }
+  if (facts.error || !hasFailure) return { ...facts, changedCredentials: [], edits: [] }
 
   const changedCredentials = await findChangedCredentials(ctx, machine).catch(fallBackTo([]))
-  return { ...facts, changedCredentials }
+  return { ...facts, changedCredentials, edits: await readEdits(ctx, facts) }
 }

@@ -8,18 +8,22 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { formatHint } from '../../model/hint-context.js'
 import type { Diagnosis } from '../../model/problem.js'
-import { listPublicNames, parseLogLine } from '../../observe/components/log-line.js'
+import { type LogLine, listPublicNames, parseLogLine } from '../../observe/components/log-line.js'
 import type { StepContext } from '../context.js'
 import { selectMachines } from './evidence.js'
+import { adviseOnLimit } from './limit-advice.js'
 
-const readFatalLine = async (ctx: StepContext, { pod, kind }: PodFailure): Promise<string> => {
+const readFatalLine = async (
+  ctx: StepContext,
+  { pod, kind }: PodFailure,
+): Promise<LogLine | undefined> => {
   const [machine] = selectMachines(ctx, [pod?.spec?.nodeName ?? ''])
   const uid = pod?.metadata.uid
-  if (kind !== 'crash-loop' || !machine || !uid) return ''
+  if (kind !== 'crash-loop' || !machine || !uid) return undefined
 
   const script = guestScript('observe/pod-fatal-line.sh', { uid }, 'observe/fatal-lines.sh')
   const { stdout } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: 5000 })
-  return parseLogLine(stdout.trim(), listPublicNames(ctx.cluster)).text
+  return parseLogLine(stdout.trim(), listPublicNames(ctx.cluster))
 }
 
 export const diagnoseSystemPod = async (
@@ -27,12 +31,13 @@ export const diagnoseSystemPod = async (
   failure: PodFailure,
 ): Promise<Diagnosis> => {
   const text = toPlainLine(describePodFailure(failure), 600)
-  const log = await readFatalLine(ctx, failure).catch(fallBackTo(''))
-  if (!log) return { causes: [{ text }] }
+  const line = await readFatalLine(ctx, failure).catch(fallBackTo(undefined))
+  if (!line?.text) return { causes: [{ text }] }
 
-  const causes = [{ text, log }]
-  const hint =
-    'correct that in the cluster file, or undo the edit that quorate plan shows. Then: {apply}'
+  const causes = [{ text, log: line.text }]
+  const hint = line.limit
+    ? adviseOnLimit(ctx, failure.pod?.spec?.nodeName ?? '', line.limit)
+    : 'correct that in the cluster file, or undo the edit that quorate plan shows. Then: {apply}'
   return ctx.cluster.observed ? { causes } : { causes, hint: formatHint(hint) }
 }
 

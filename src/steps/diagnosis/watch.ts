@@ -2,6 +2,8 @@
 
 import { type Clock, realClock } from '../../base/clock.js'
 import { unlessHopeless } from '../../base/unless-hopeless.js'
+import { groupByRootCause } from '../../check/causes.js'
+import type { CheckResult } from '../../model/check.js'
 import { etcdMachines, quorumSize } from '../../model/cluster.js'
 import { ProblemError } from '../../model/problem.js'
 import { affectsCheck } from '../../observe/components/catalog.js'
@@ -15,6 +17,8 @@ import type { StepContext } from '../context.js'
 import { buildComponentProblem } from './advice.js'
 import { type ComponentCause, findComponentCauses } from './causes.js'
 import { collectEvidence, readComponents, selectMachines } from './evidence.js'
+import { isEvidenceOfFailure, listFailedIds } from './suspects.js'
+import { watchSuspects } from './watch-suspects.js'
 
 const confirmationMs = 10_000
 
@@ -76,6 +80,8 @@ export interface ComponentNeed {
   count?: number
   /** The wait itself starts components, so some are still stopped. */
   isStarting?: boolean
+  /** The check fails as long as the wait lasts, so a component that runs can be at fault too. */
+  isUnmet?: boolean
 }
 
 export const needEtcdQuorum = ({ cluster }: StepContext): ComponentNeed => {
@@ -103,18 +109,43 @@ export const createComponentErrorFinder = (
   ctx: StepContext,
 ): ((needs: readonly ComponentNeed[]) => Promise<ProblemError | undefined>) => {
   const poll = watchComponents(ctx)
+  const pollSuspects = watchSuspects(ctx)
 
   return async (needs) => {
-    const failures = await poll(
-      selectMachines(
-        ctx,
-        needs.flatMap(({ machines }) => machines),
-      ),
-    )
+    const names = needs.flatMap(({ machines }) => machines)
+    const failedChecks = needs
+      .filter(({ isUnmet }) => isUnmet)
+      .map(({ checkId, machines }) => ({ id: checkId, machines: [...machines] }))
+
+    const failures = [
+      ...(await poll(selectMachines(ctx, names))),
+      ...(await pollSuspects(failedChecks, [])),
+    ]
     const causes = new Set(needs.flatMap((need) => selectBlockingFailures(need, failures)))
     if (causes.size === 0) return undefined
 
     return new ProblemError(await buildComponentProblem(ctx, [...causes]))
+  }
+}
+
+/** Returns a function that takes the pending checks, and finds an edit that keeps one failing. */
+export const createEditErrorFinder = (
+  ctx: StepContext,
+): ((pending: readonly CheckResult[]) => Promise<ProblemError | undefined>) => {
+  const pollSuspects = watchSuspects(ctx)
+
+  // A node also waits for the pods of another network plugin, which can take minutes to start.
+  const mayWaitForPods = ({ id }: CheckResult): boolean =>
+    id === 'nodes/ready' && ctx.cluster.network.plugin.kind !== 'routed'
+
+  return async (pending) => {
+    const rootCauses = groupByRootCause(pending)
+      .map(({ result }) => result)
+      .filter((result) => isEvidenceOfFailure(result) && !mayWaitForPods(result))
+    const causes = await pollSuspects(rootCauses, listFailedIds(pending))
+    if (causes.length === 0) return undefined
+
+    return new ProblemError(await buildComponentProblem(ctx, causes))
   }
 }
 

@@ -18,9 +18,11 @@ const maxMachinesToTry = 5
 
 const isOverwritten = ({ kept }: Edit): boolean => !kept
 
+export const setAsideDirectory = '/var/lib/quorate/set-aside'
+
 /** Returns a new, timestamped directory path for the copies that are set aside on a machine. */
 export const buildSetAsidePath = (): string =>
-  `/var/lib/quorate/set-aside/${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
+  `${setAsideDirectory}/${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
 
 /**
  * Throws edit-in-the-way if an edit would be lost without --overwrite. Steps check this themselves,

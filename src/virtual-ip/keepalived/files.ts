@@ -3,7 +3,7 @@ import { getProxyKind } from '../../model/proxy.js'
 import type { Timing } from '../../model/timing.js'
 import { guestFile } from '../../package.js'
 import type { BalancerOptions, ManagerFiles } from '../files.js'
-import { proxyHealthCheckFile } from '../proxy-check.js'
+import { proxyHealthCheck, proxyHealthCheckFile } from '../proxy-check.js'
 import { keepalivedConfigPath, masterDownMs, renderKeepalived, vrrpStateScript } from './config.js'
 
 /** The restart delay: the slowest standby's takeover time plus a margin, rounded up to 50 ms. */
@@ -58,5 +58,6 @@ export const files: ManagerFiles = {
   configs: { 'keepalived.service': keepalivedConfigPath },
   binaries: { 'keepalived.service': '/usr/sbin/keepalived' },
   helpers: [],
+  helperPaths: [proxyHealthCheck, vrrpStateScript],
   inNetworkUnit: ['keepalived.service'],
 }

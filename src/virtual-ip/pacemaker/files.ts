@@ -160,5 +160,13 @@ export const files: ManagerFiles = {
   configs: { [corosyncUnit]: corosyncConfigPath, [pacemakerUnit]: dropInPath(pacemakerUnit) },
   binaries: { [corosyncUnit]: '/usr/sbin/corosync', [pacemakerUnit]: '/usr/sbin/pacemakerd' },
   helpers,
+  helperPaths: [
+    ...helpers.map((unit) => `/etc/systemd/system/${unit}`),
+    proxyHealthCheck,
+    proxyWatchScript,
+    quorumWatchScript,
+    settingsPath,
+    turnAgentPath,
+  ],
   inNetworkUnit: [],
 }

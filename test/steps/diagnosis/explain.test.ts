@@ -19,6 +19,7 @@ const createContext = (outputs, { hasQuorum = true, credentials = [], cluster = 
   fleet: {
     machine: (name) => ({
       name,
+      read: async (path) => (name === 'cp-1' && path.startsWith('/etc/') ? 'edited' : 'written'),
       sh: async (script) => ({
         stdout: script.startsWith('# guest/observe/components.sh')
           ? toOutput(...outputs[name])
@@ -98,7 +99,7 @@ describe('the diagnosis of a failed check', () => {
       [
         [crashingPod('etcd', lines.flag), `edited ${etcdManifest}`],
         'edited',
-        /mv .*etcd.yaml .* && quorate apply/,
+        /cp .*etcd.yaml .* && quorate apply/,
       ],
       [[crashingPod('etcd', lines.flag)], 'keeps exiting', /^correct what etcd reports/],
       [

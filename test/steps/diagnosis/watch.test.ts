@@ -68,6 +68,7 @@ it('ends a wait only if too few machines are left', () => {
     findComponentCauses({
       ...toFacts(name, crashingPod('etcd', lines.crc)),
       changedCredentials: [],
+      edits: [],
     }),
   )
   const quorum = { machines, checkId: 'etcd/members', count: 2 }
