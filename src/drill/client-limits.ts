@@ -1,4 +1,5 @@
 // The table of what limits the outage of each client of a drill, in each kind of cluster.
+// docs/reference/drill-limits.md shows it.
 
 import { kubernetesServiceMs, openConnectionMs } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, nodeNotReadyMs } from '../config/outage/components.js'
@@ -11,9 +12,9 @@ import type { ProbeClass } from './probes/samples.js'
 import type { ClientLimit, Prediction } from './report/drill-report.js'
 
 /** Built by quorate, observed over SSH, or known only by its kubeconfig. */
-export type ClusterKind = 'built' | 'observed' | 'kubeconfig'
+type ClusterKind = 'built' | 'observed' | 'kubeconfig'
 
-export interface LimitContext {
+interface LimitContext {
   cluster: Cluster
   fault: FaultSpec
   victims: readonly MachineSpec[]
@@ -25,7 +26,7 @@ export interface LimitContext {
 }
 
 /** A named way to calculate a limit, or the reason why there is none. */
-export type LimitRule =
+type LimitRule =
   | { name: string; calculate: (context: LimitContext) => ClientLimit }
   | { none: string }
 
@@ -124,10 +125,10 @@ const controllers: LimitRule = { name: 'new leader', calculate: limitControllers
 const apiService: LimitRule = { name: 'API Service', calculate: limitApiService }
 const pods: LimitRule = { name: 'lost node', calculate: limitPods }
 
-const needsSsh: LimitRule = { none: 'not sent: it needs SSH' }
-const needsTestPods: LimitRule = { none: "not sent: it needs quorate's test pods" }
-const sentByPods: LimitRule = { none: 'not sent: pods send these requests' }
-const sentByNodes: LimitRule = { none: 'not sent: nodes send these requests' }
+const needsSsh: LimitRule = { none: 'not measured: it needs SSH' }
+const needsTestPods: LimitRule = { none: "not measured: it needs quorate's test pods" }
+const sentByPods: LimitRule = { none: 'not measured: pods send these requests' }
+const sentByNodes: LimitRule = { none: 'not measured: nodes send these requests' }
 
 const everywhere = (rule: LimitRule): Record<ClusterKind, LimitRule> => ({
   built: rule,
@@ -135,8 +136,21 @@ const everywhere = (rule: LimitRule): Record<ClusterKind, LimitRule> => ({
   kubeconfig: rule,
 })
 
+/** What a drill records besides the requests of its clients, under the names in its records. */
+type OtherMeasurement =
+  | 'application'
+  | 'reads'
+  | 'virtual IP'
+  | 'etcd leader'
+  | 'controller-manager'
+  | 'scheduler'
+type Measured = ProbeClass | OtherMeasurement
+
+const mayMove: LimitRule = { none: 'the leader may change; the clients show what that costs' }
+const holders: LimitRule = { none: 'its holders have their own verdict' }
+
 /** A fault's own prediction for a client (`expects`) replaces the rule in this table. */
-export const clientLimitTable: Readonly<Record<ProbeClass, Record<ClusterKind, LimitRule>>> = {
+export const clientLimitTable: Readonly<Record<Measured, Record<ClusterKind, LimitRule>>> = {
   'new connection': everywhere(api),
   'new connection, one retry': everywhere({ none: 'fails only when `new connection` does' }),
   'new connection, IPv6': { built: api, observed: needsTestPods, kubeconfig: needsSsh },
@@ -153,14 +167,20 @@ export const clientLimitTable: Readonly<Record<ProbeClass, Record<ClusterKind, L
   'pod to Service to pod': { built: pods, observed: needsTestPods, kubeconfig: pods },
   'pod to Service to pod, IPv6': { built: pods, observed: needsTestPods, kubeconfig: pods },
   DNS: everywhere(pods),
+  application: everywhere({ none: 'it has its own limit and verdict' }),
+  reads: everywhere({ none: 'they must be consistent with the writes' }),
+  'virtual IP': { built: holders, observed: holders, kubeconfig: needsSsh },
+  'etcd leader': { built: mayMove, observed: mayMove, kubeconfig: needsSsh },
+  'controller-manager': everywhere(mayMove),
+  scheduler: everywhere(mayMove),
 }
 
-export const getClusterKind = ({ observed }: Cluster): ClusterKind => {
+const getClusterKind = ({ observed }: Cluster): ClusterKind => {
   if (!observed) return 'built'
   return observed.apiOnly ? 'kubeconfig' : 'observed'
 }
 
-const limitClient = (client: ProbeClass, context: LimitContext): ClientLimit => {
+const limitClient = (client: Measured, context: LimitContext): ClientLimit => {
   const { cluster, fault, headline, budgets } = context
   const rule = clientLimitTable[client][getClusterKind(cluster)]
   if ('none' in rule) return noLimit(rule.none)
@@ -182,6 +202,6 @@ const limitClient = (client: ProbeClass, context: LimitContext): ClientLimit => 
 
 /** The limit of every client during one fault. */
 export const getClientLimits = (context: LimitContext): Record<string, ClientLimit> => {
-  const clients = Object.keys(clientLimitTable) as ProbeClass[]
+  const clients = Object.keys(clientLimitTable) as Measured[]
   return Object.fromEntries(clients.map((client) => [client, limitClient(client, context)]))
 }

@@ -245,31 +245,34 @@ export interface Redundancy {
   claims: { id: string; claim: string; verdict: 'True' | 'False' | 'Unknown'; evidence: string }[]
 }
 
-export type ReasonKind =
-  | 'fault-not-effective'
-  | 'fault-not-undone'
-  | 'not-run'
-  | 'service-never-returned'
-  | 'outage-over-budget'
-  | 'outage-serious'
-  | 'connections-rejected'
-  | 'safety-violated'
-  | 'safety-unknown'
-  | 'virtual-ip-split'
-  | 'virtual-ip-unknown'
+export const reasonKinds = [
+  'fault-not-effective',
+  'fault-not-undone',
+  'not-run',
+  'service-never-returned',
+  'outage-over-budget',
+  'outage-serious',
+  'connections-rejected',
+  'safety-violated',
+  'safety-unknown',
+  'virtual-ip-split',
+  'virtual-ip-unknown',
   /** A balancer kept the virtual IP without a majority. */
-  | 'virtual-ip-kept'
+  'virtual-ip-kept',
   /** The virtual IP moved or vanished although it had to stay. */
-  | 'virtual-ip-left'
-  | 'redundancy-not-back'
+  'virtual-ip-left',
+  'redundancy-not-back',
   /** A deliberate outage was not measured. */
-  | 'control-missed'
+  'control-missed',
   /** Requests failed without a fault. */
-  | 'control-disturbed'
+  'control-disturbed',
   /** The health check that should detect the fault did not fail. */
-  | 'claim-not-seen'
-  | 'too-few-samples'
-  | 'repeat-failed'
+  'claim-not-seen',
+  'too-few-samples',
+  'repeat-failed',
+] as const
+
+export type ReasonKind = (typeof reasonKinds)[number]
 
 export interface Reason {
   kind: ReasonKind
