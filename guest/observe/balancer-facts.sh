@@ -16,6 +16,16 @@ state_of() {
   esac
 }
 
+show_stat() {
+  if command -v socat > /dev/null; then
+    echo 'show stat' | socat -t 2 - "UNIX-CONNECT:$socket"
+  else
+    perl -MIO::Socket::UNIX \
+      -e 'alarm 2; $s = IO::Socket::UNIX->new(shift) or exit; print $s "show stat\n"; print <$s>' \
+      "$socket"
+  fi
+}
+
 echo "unit $(state_of "$proxy")"
 
 # Before anything that may wait, so that all balancers report their addresses at the same moment.
@@ -26,12 +36,13 @@ sed 's/^/cut-off /' /run/quorate-reach/cut-off
 echo "config $(sha256sum < "$config")"
 echo stat
 [ -S "$socket" ] || exit 0
-if command -v socat > /dev/null; then
-  echo 'show stat' | socat -t 2 - "UNIX-CONNECT:$socket"
-else
-  perl -MIO::Socket::UNIX \
-    -e 'alarm 2; $s = IO::Socket::UNIX->new(shift) or exit; print $s "show stat\n"; print <$s>' \
-    "$socket"
-fi
+stat=$(show_stat)
+printf '%s\n' "$stat"
+
+# While a health check runs, haproxy omits the HTTP status of the previous one. Further readings
+# fall between two checks.
+case $stat in
+  *',* L7STS,'*) for _ in 1 2 3 4; do sleep 0.03; show_stat; done ;;
+esac
 
 exit 0

@@ -111,8 +111,8 @@ const inspectBackends = (
   const maxDown = cluster.hosted ? Math.max(0, apiEndpoints(cluster).length - desiredCount) : 0
   if (downServers.length > maxDown) {
     return downServers.map((backend) => {
-      const { server, status, checkCode } = backend
-      const data = { status, ...(checkCode ? { checkCode } : {}) }
+      const { server, status, checkStatus, checkCode } = backend
+      const data = { status, checkStatus, ...(checkCode ? { checkCode } : {}) }
       return findingFailed(facts.machine, describeDownServer(backend), { machine: server, data })
     })
   }

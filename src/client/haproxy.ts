@@ -1,5 +1,6 @@
 // Reads and parses haproxy's `show stat` output, which has the health of each backend server.
 
+import { groupBy } from '../base/group-by.js'
 import type { Machine } from '../machine/machine.js'
 import type { BackendFacts } from '../model/observed.js'
 
@@ -62,19 +63,28 @@ const isServerRow = (row: Record<string, string>): boolean => {
   return row.svname !== 'FRONTEND' && row.svname !== 'BACKEND'
 }
 
-/** Servers of all backends, without haproxy's summary rows. */
-export const parseHaproxyBackends = (csv: string): BackendFacts[] =>
-  parseStat(csv)
-    .filter(isServerRow)
-    .map((row) => ({
-      backend: row.pxname ?? '',
-      server: row.svname ?? '',
-      status: row.status ?? '',
-      // An asterisk precedes the last result while the next check runs.
-      checkStatus: (row.check_status ?? '').replace(/^\* /, ''),
-      ...(Number(row.check_code) > 0 ? { checkCode: Number(row.check_code) } : {}),
-      ...(row.last_chk ? { checkMessage: row.last_chk } : {}),
-    }))
+const toBackendFacts = (row: Record<string, string>): BackendFacts => ({
+  backend: row.pxname ?? '',
+  server: row.svname ?? '',
+  status: row.status ?? '',
+  // An asterisk precedes the last result while the next check runs.
+  checkStatus: (row.check_status ?? '').replace(/^\* /, ''),
+  ...(Number(row.check_code) > 0 ? { checkCode: Number(row.check_code) } : {}),
+  ...(row.last_chk ? { checkMessage: row.last_chk } : {}),
+})
+
+/**
+ * Servers of all backends, without haproxy's summary rows. If the text has several readings, the
+ * first one with an HTTP status counts.
+ */
+export const parseHaproxyBackends = (csv: string): BackendFacts[] => {
+  const rows = parseStat(csv).filter(isServerRow).map(toBackendFacts)
+  const readings = groupBy(rows, ({ backend, server }) => `${backend}/${server}`)
+
+  return [...readings.values()].flatMap(
+    (list) => list.find((row) => row.checkCode) ?? list[0] ?? [],
+  )
+}
 
 /** Counters of haproxy, as CSV for `parseStat`. Empty if haproxy does not respond. */
 export const readHaproxyStat = async (machine: Machine, timeoutMs: number): Promise<string> => {

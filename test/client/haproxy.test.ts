@@ -31,8 +31,12 @@ it('returns only servers', () => {
 })
 
 it('returns the result of the last check, also while the next one runs', () => {
-  const header = '# pxname,svname,status,check_status,check_code,last_chk,'
-  expect(parseHaproxyBackends(`${header}\nreadyz,cp-1,DOWN,* L7STS,403,Forbidden,`)).toMatchObject([
+  const toReading = (result: string) =>
+    `# pxname,svname,type,status,check_status,check_code,last_chk,\nreadyz,cp-1,2,DOWN,${result},\n\n`
+  const running = toReading('* L7STS,,')
+
+  expect(parseHaproxyBackends(running)).toMatchObject([{ checkStatus: 'L7STS' }])
+  expect(parseHaproxyBackends(running + toReading('L7STS,403,Forbidden') + running)).toMatchObject([
     { checkStatus: 'L7STS', checkCode: 403, checkMessage: 'Forbidden' },
   ])
 })

@@ -215,7 +215,7 @@ kubernetesVersion: ${await server.client.version()}
 
     expect(await listMissing({ ...cluster, observed: {} })).toEqual([])
     expect(await diagnose('balancer/backends', { checkCode: 500 })).toBeUndefined()
-    await follow((await diagnose('balancer/backends', { checkCode: 403 })).hint)
+    await follow((await diagnose('balancer/backends', { checkStatus: 'L7STS' })).hint)
     await expectHealthy()
   })
 

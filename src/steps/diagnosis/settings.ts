@@ -49,7 +49,9 @@ export const diagnoseSettings = async (
   result: CheckResult,
 ): Promise<Diagnosis | undefined> => {
   const { id, problem } = result
-  if (id === 'balancer/backends' && problem?.data.checkCode !== 403) {
+  // On a busy machine, haproxy may not have shown the status of the response.
+  const { checkStatus, checkCode = checkStatus === 'L7STS' ? 403 : undefined } = problem?.data ?? {}
+  if (id === 'balancer/backends' && checkCode !== 403) {
     // The proxy of an observed cluster has its own names, and may send credentials.
     return cluster.observed ? undefined : diagnoseBackend(cluster, result)
   }
