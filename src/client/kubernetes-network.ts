@@ -10,6 +10,7 @@ export interface ServiceSpec {
   clusterIPs?: string[]
   externalIPs?: string[]
   ports?: { port: number; nodePort?: number; protocol?: string }[]
+  healthCheckNodePort?: number
   externalTrafficPolicy?: string
   internalTrafficPolicy?: string
 }

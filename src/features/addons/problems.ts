@@ -45,7 +45,10 @@ come from their releases.`,
     remedy: 'correct the cause, then run {apply}',
     explain: `quorate applies all other objects, and deletes none of these add-ons until all are
 applied. It tries again until spec.addons.timeoutSeconds if a kind or a namespace does not exist
-yet, or a webhook does not respond. Changes to the machines do not depend on add-ons.`,
+yet, or a webhook does not respond. Changes to the machines do not depend on add-ons.
+
+If another Service has the node port or the cluster IP of a Service, for example after a rename,
+quorate names it, and leaves the workloads of these add-ons as they are.`,
     exit: 1,
   },
   'Q4541 addon-not-ready': {

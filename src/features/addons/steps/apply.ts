@@ -19,12 +19,10 @@ import { requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { findApplyEntry, getFieldValue } from '../../../steps/edits/object-fields.js'
-import { addonDefaults } from '../settings.js'
 import { withoutSecrets } from './chart-input.js'
 import { isReplaceable } from './kinds.js'
-
-export const getAddonTimeoutSeconds = ({ cluster }: StepContext): number =>
-  cluster.addons?.timeoutSeconds ?? addonDefaults.timeoutSeconds
+import { explainServiceConflict, isAllocationFailure } from './service-conflicts.js'
+import { getAddonTimeoutSeconds } from './timeout.js'
 
 /** Objects are applied in waves, dependencies first. The empty wave is for all unlisted kinds. */
 const kindsByWave = [
@@ -50,13 +48,16 @@ const getWave = (object: KubernetesObject): number => {
 export const groupIntoWaves = (objects: readonly KubernetesObject[]): KubernetesObject[][] =>
   kindsByWave.map((_, wave) => objects.filter((object) => getWave(object) === wave))
 
+const isServiceConflict = (error: unknown): boolean =>
+  error instanceof ApiError && isAllocationFailure(error.text)
+
 /**
  * A kind, a namespace or a service account may not exist yet, a namespace may still be terminating,
  * and a webhook may still be starting.
  */
 const isRetryable = (error: unknown): boolean => {
   const message = error instanceof ApiError ? error.text : ''
-  if (/failed to create typed patch object/.test(message)) return false
+  if (/failed to create typed patch object/.test(message) || isServiceConflict(error)) return false
 
   return isTransient(error, 404, 409) || /being terminated|not found/.test(message)
 }
@@ -131,7 +132,8 @@ export const applyOverDefaults = async (
 
 /**
  * Sends all objects, and retries rejections that may be temporary: an operator or a chart can still
- * install a missing CRD. Throws addon-not-applied for the objects that remain rejected.
+ * install a missing CRD. The workloads are not sent while a Service conflicts with another one,
+ * because their new pods may no longer match the one that serves. Throws addon-not-applied for the objects that remain rejected.
  */
 export const sendAddonObjects = async (
   ctx: StepContext,
@@ -145,21 +147,31 @@ export const sendAddonObjects = async (
   /** Returns true to stop retrying, and undefined to try again. */
   const applyPending = async (): Promise<true | undefined> => {
     const client = await requireApi(ctx)
+    const accepted = new Set<KubernetesObject>()
     for (const wave of groupIntoWaves(pending)) {
       await mapWithConcurrency(wave, 8, (object) =>
         send(client, object).then(
-          () => errors.delete(object),
+          () => {
+            errors.delete(object)
+            accepted.add(object)
+          },
           (error: unknown) => errors.set(object, error),
         ),
       )
+      if (wave.some((object) => isServiceConflict(errors.get(object)))) break
     }
 
-    pending = [...errors.keys()]
+    pending = pending.filter((object) => !accepted.has(object))
     if (pending.length === 0) return true
     ctx.resetApiClient()
 
+    // A Service that has just changed may have released the port that another one needs.
+    const hasChangedService = [...accepted].some(({ kind }) => kind === 'Service')
+    const mayPass = (error: unknown): boolean =>
+      isRetryable(error) || (hasChangedService && isServiceConflict(error))
+
     // Stop at a permanent rejection, because the other objects may be waiting for that one.
-    const canRetry = [...errors.values()].every(isRetryable)
+    const canRetry = [...errors.values()].every(mayPass)
     return canRetry ? undefined : true
   }
 
@@ -181,12 +193,14 @@ export const sendAddonObjects = async (
 
   const permanentErrors = [...errors].filter(([, error]) => !isRetryable(error))
   const reportedErrors = permanentErrors.length > 0 ? permanentErrors : [...errors]
-  throw new AggregateError(
-    reportedErrors.slice(0, 5).map(([object, error]) =>
-      problemError('addon-not-applied', {
-        of: formatObjectName(object),
-        reason: describeRejection(object, error, secrets),
-      }),
-    ),
-  )
+  const problems = reportedErrors.slice(0, 5).map(([object, error]) => {
+    const rejection = problemError('addon-not-applied', {
+      of: formatObjectName(object),
+      reason: describeRejection(object, error, secrets),
+    })
+
+    return isServiceConflict(error) ? explainServiceConflict(ctx, rejection, [object]) : rejection
+  })
+
+  throw new AggregateError(await Promise.all(problems))
 }

@@ -41,6 +41,7 @@ import {
   removeFromRevision,
   toRecordedRelease,
 } from './releases.js'
+import { explainServiceConflict, isAllocationFailure } from './service-conflicts.js'
 
 /**
  * Lists the releases to reconcile. Those removed from the cluster file come last, newest first,
@@ -146,7 +147,11 @@ const upgrade = async (
   const awaitedObjects = managedRelease.chart?.wait === false ? [] : (desired?.objects ?? [])
   const reasons = await runUnlessPodsStuck(ctx, call.release, awaitedObjects, isApplied, (signal) =>
     runHelm({ ...ctx, signal }, call),
-  )
+  ).catch(async (error: unknown) => {
+    const isConflict =
+      error instanceof ProblemError && isAllocationFailure(String(error.problem.data.said))
+    throw isConflict ? await explainServiceConflict(ctx, error, desired?.objects ?? []) : error
+  })
   if (!reasons) return
 
   await queryApiServer(ctx, (client) => markInterruptedAsFailed(client, managedRelease))

@@ -11,8 +11,8 @@ import { runProcess } from '../../../machine/process.js'
 import { problemError } from '../../../model/problem.js'
 import { requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
-import { getAddonTimeoutSeconds } from './apply.js'
 import { withoutSecrets } from './chart-input.js'
+import { getAddonTimeoutSeconds } from './timeout.js'
 
 export interface HelmCall {
   /** The helm subcommand. */

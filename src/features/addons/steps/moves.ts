@@ -12,7 +12,7 @@ import { isTransient } from '../../../client/kubernetes-error.js'
 import type { CustomResourceDefinition } from '../../../client/kubernetes-extension.js'
 import { formatObjectName, getQualifiedKind } from '../../../client/kubernetes-object.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { ProblemError } from '../../../model/problem.js'
+import { ProblemError, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { findApplyEntry } from '../../../steps/edits/object-fields.js'
@@ -29,6 +29,7 @@ import {
   withOwnerMarks,
 } from './owners.js'
 import { readReleases, toRecordedRelease } from './releases.js'
+import { explainServiceConflict, findServiceConflict } from './service-conflicts.js'
 
 /**
  * Whether both are the same object. A declaration can omit the default namespace, or have one that
@@ -173,6 +174,26 @@ export const planDeparture = async (
 }
 
 /**
+ * A dry run accepts a cluster IP that is in use. The step of the new Service would then fail, while
+ * this one deletes the Service that serves. A disabled component, which has no owner, goes first.
+ */
+const requireNoServiceConflict = async (
+  ctx: StepContext,
+  declared: readonly KubernetesObject[],
+  leaving: readonly KubernetesObject[],
+): Promise<void> => {
+  const conflict = findServiceConflict(declared, leaving.filter(getAddonOwner))
+  if (!conflict) return
+
+  const { service, field, value } = conflict
+  const rejection = problemError('addon-not-applied', {
+    of: formatObjectName(service),
+    reason: `the ${field} ${value} is already allocated`,
+  })
+  throw await explainServiceConflict(ctx, rejection, [service])
+}
+
+/**
  * Hands over the objects that move to another add-on. Call this before deleting: any new object of
  * another add-on may replace a deleted one, so each must first pass a dry run.
  *
@@ -203,6 +224,7 @@ export const prepareDeparture = async (
     }
 
     if (leaving.length > 0) await sendAddonObjects(ctx, desired.objects, dryRun, desired.secrets)
+    await requireNoServiceConflict(ctx, desired.objects, leaving)
     await takeOverObjects(ctx, otherOwner, {
       ...desired,
       objects: desired.objects.filter((object) =>

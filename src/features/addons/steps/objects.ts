@@ -32,7 +32,6 @@ import { addonLabel } from '../render/built-in.js'
 import {
   applyOverDefaults,
   formatKubectlCommand,
-  getAddonTimeoutSeconds,
   groupIntoWaves,
   sendAddonObjects,
 } from './apply.js'
@@ -50,6 +49,7 @@ import {
 import { getAddonOwner, pruneLabel, withNewOwner } from './owners.js'
 import { waitForReady } from './ready.js'
 import { releasesRecord } from './releases.js'
+import { getAddonTimeoutSeconds } from './timeout.js'
 
 /** Objects that are applied, recorded and pruned together. */
 export interface AddonObjectSet {

@@ -16,7 +16,7 @@ import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { listUnfinishedSteps } from '../../../steps/unfinished-steps.js'
 import { findRelease } from '../client.js'
 import { describeUnready, getUnreadyReason, hasCondition } from '../observe.js'
-import { getAddonTimeoutSeconds } from './apply.js'
+import { getAddonTimeoutSeconds } from './timeout.js'
 
 /**
  * A Job can finish and delete itself between two polls. A watch from the last seen resourceVersion

@@ -21,6 +21,7 @@ import { contributeAddons } from '../../../../src/features/addons/operate/scope.
 import { reconcileCharts } from '../../../../src/features/addons/steps/charts.js'
 import { withComponentRemoval } from '../../../../src/features/addons/steps/disabled-components.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../../../src/features/addons/steps/sets.js'
+import { getProblemTexts } from '../../../../src/model/codes.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { buildStepTree } from '../../../../src/operate/change/contribution.js'
 import { writeApplied } from '../../../../src/operate/state/applied.js'
@@ -35,6 +36,7 @@ import { buildChangeRecord } from '../../../operate/support/state-root.js'
 import { bootstrap } from '../../../plan/support/bootstrap.js'
 import { demo } from '../../../support/demo.js'
 import { killChildProcess } from '../../../support/kill-child.js'
+import { neverMs } from '../../../support/never.js'
 import { findHelm } from '../../../support/shop/helm.js'
 import { catchProblem, createAddonContext, objects } from '../support/addons.js'
 
@@ -337,6 +339,97 @@ describe('an object that moves', () => {
     await apply(chart('kinds', [configMap('beside')], [definition]))
 
     expect(await getUid(definition)).toBe(uid)
+  })
+})
+
+describe('a Service that needs what another one has', () => {
+  const service = (name, spec) => ({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name },
+    spec: { ports: [{ port: 80 }], ...spec },
+  })
+  const withNodePort = (nodePort) => ({ type: 'NodePort', ports: [{ port: 80, nodePort }] })
+  const remove = async (object) => server.client.delete(await server.client.getObjectPath(object))
+  const shop = (...resources) => chart('shop', resources)
+
+  const explain = async (addons) => {
+    const problem = await catchProblem(apply(addons))
+    const { message, remedy } = getProblemTexts(problem)
+    return { message, remedy, cause: problem.diagnosis?.causes[0].text }
+  }
+
+  describe.each([
+    ['node port 30080', withNodePort(30_080)],
+    ['cluster IP 10.96.0.80', { clusterIP: '10.96.0.80' }],
+    [
+      'node port 30081',
+      { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 30_081 },
+    ],
+  ])('the %s', (value, spec) => {
+    it.each([
+      ['in a manifest', manifest, manifest],
+      ['in a chart', shop, shop],
+      ['from a manifest into a chart', manifest, shop],
+      ['from a chart into a manifest', shop, manifest],
+    ])(
+      'after a rename %s, keeps the previous one until the user deletes it',
+      async (_, from, to) => {
+        const [former, renamed] = [service('former', spec), service('renamed', spec)]
+        await apply(from(former))
+        const uid = await getUid(former)
+
+        // A retry until this timeout would fail the test.
+        const addons = { ...to(renamed), timeoutSeconds: neverMs / 1000 }
+        expect(await explain(addons)).toEqual({
+          message: expect.stringContaining('is already allocated'),
+          cause: expect.stringContaining(`Service default/former has the ${value}`),
+          remedy: expect.stringContaining('delete -n default service former; quorate apply'),
+        })
+        expect(await getUid(former)).toBe(uid)
+
+        await remove(former)
+        await apply(addons)
+        expect(await find(renamed)).toMatchObject({ spec })
+        expect((await plan(addons)).isDone).toBe(true)
+      },
+    )
+  })
+
+  it('leaves the workloads as they are', async () => {
+    const spec = withNodePort(30_080)
+    await apply(manifest(service('former', spec), web()))
+    await explain(manifest(service('renamed', spec), web({ minReadySeconds: 5 })))
+
+    expect((await find(deployment)).spec.minReadySeconds).toBeUndefined()
+  })
+
+  it('advises no deletion of a Service that is foreign, or still declared', async () => {
+    const [holder, added] = ['holder', 'added'].map((name) => service(name, withNodePort(30_080)))
+    const remedy = expect.stringMatching(/^give Service (default\/)?added another node port/)
+
+    await server.client.create({ ...holder, metadata: { name: 'holder', namespace: 'default' } })
+    expect(await explain(manifest(added))).toMatchObject({
+      cause: 'Service default/holder has the node port 30080, and no add-on has created it',
+      remedy,
+    })
+    await remove(holder)
+
+    await apply(manifest(holder))
+    expect(await explain(manifest(holder, added))).toMatchObject({
+      cause: 'Service default/holder has the node port 30080, and is in an add-on too',
+      remedy,
+    })
+  })
+
+  it('gets a port that the same change releases', async () => {
+    await apply(manifest(service('b', withNodePort(30_080))))
+    await apply(
+      manifest(service('a', withNodePort(30_080)), service('b', withNodePort(30_082)), web()),
+    )
+
+    expect((await find(service('a'))).spec.ports[0].nodePort).toBe(30_080)
+    expect(await find(deployment)).toBeDefined()
   })
 })
 
