@@ -32,17 +32,23 @@ const reachableCheck = defineCheck({
   needs: ['machines'],
   steady: true,
   evaluate: (cluster, observed) => {
-    const findings = cluster.machines.map(({ name }) => {
+    const findings = cluster.machines.map(({ name }): Finding => {
       const facts = observed.machines.find(({ machine }) => machine === name)
       if (!facts) return findingUnknown(name)
+      if (facts.reachable) return findingOk(name)
 
-      return facts.reachable
-        ? findingOk(name)
-        : findingFailed(name, `does not respond over SSH (${facts.error ?? 'no reason'})`)
+      const { error = 'no reason', repair } = facts
+      // The hint of the problem is {start}, which does not help a machine that runs.
+      return repair
+        ? findingFailed(name, error, { data: { start: repair } })
+        : findingFailed(name, `does not respond over SSH (${error})`)
     })
 
+    // The first failure gives the hint. A refusal also stops the command that starts machines.
+    const isRefusal = (finding: Finding): boolean => 'data' in finding && finding.data !== undefined
+
     return evaluateFindings(
-      findings,
+      findings.toSorted((a, b) => Number(isRefusal(b)) - Number(isRefusal(a))),
       'machine-not-answering',
       `${findings.length} of ${findings.length}`,
     )

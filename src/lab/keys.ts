@@ -20,6 +20,10 @@ const ensureKeyPair = async (paths: LabPaths, path: string, comment: string): Pr
   await runLocked(paths, `key-${basename(path)}`, script)
 }
 
+/** The private host key that a machine gets when it is created. */
+export const getHostKeyPath = (paths: LabPaths, machine: string): string =>
+  join(paths.dir, 'keys', machine)
+
 /**
  * Creates the lab's SSH client key, and a host key for each machine in advance, so that host keys
  * are verified as on real hosts.
@@ -28,11 +32,10 @@ export const ensureLabKeys = async (
   paths: LabPaths,
   machines: readonly { name: string; address: string }[],
 ): Promise<Map<string, MachineKeys>> => {
-  const dir = join(paths.dir, 'keys')
-  await mkdir(dir, { recursive: true, mode: 0o700 })
+  await mkdir(join(paths.dir, 'keys'), { recursive: true, mode: 0o700 })
   await Promise.all([
     ensureKeyPair(paths, paths.identity, 'quorate lab'),
-    ...machines.map((machine) => ensureKeyPair(paths, join(dir, machine.name), machine.name)),
+    ...machines.map(({ name }) => ensureKeyPair(paths, getHostKeyPath(paths, name), name)),
   ])
 
   const authorizedKey = await readFile(`${paths.identity}.pub`, 'utf8')
@@ -45,8 +48,9 @@ export const ensureLabKeys = async (
   )
 
   for (const machine of machines) {
-    const hostKey = await readFile(join(dir, machine.name), 'utf8')
-    const hostKeyPublic = await readFile(join(dir, `${machine.name}.pub`), 'utf8')
+    const path = getHostKeyPath(paths, machine.name)
+    const hostKey = await readFile(path, 'utf8')
+    const hostKeyPublic = await readFile(`${path}.pub`, 'utf8')
     keys.set(machine.name, { hostKey, hostKeyPublic, authorizedKey })
     knownHosts.push(`${machine.address} ${hostKeyPublic.split(' ').slice(0, 2).join(' ')}`)
   }

@@ -38,6 +38,7 @@ import { type LabPaths, labPaths } from './paths.js'
 import { startRegistry } from './registry.js'
 import { dialThroughRelay, readRelay, startRelay } from './relay.js'
 import { requireRoot } from './require-root.js'
+import { adviseLabRepair } from './ssh-repairs.js'
 import { getLabGateway } from './subnet.js'
 
 /**
@@ -129,6 +130,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     options: ['KexAlgorithms=curve25519-sha256', 'Ciphers=aes128-gcm@openssh.com'],
     persistSeconds,
     keepConnection: true,
+    adviseRepair: (code: string, machine: string) => adviseLabRepair(paths, code, machine),
   }
 
   const cgroups = detectCgroups(paths.cgroup)

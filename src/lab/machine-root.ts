@@ -75,13 +75,17 @@ const unusedGenerators = [
  */
 const debianSysctlFiles = ['10-coredump-debian.conf', '50-pid-max.conf', '99-protect-links.conf']
 
+/** Relative to the root of a machine. */
+export const hostKeyPath = 'etc/ssh/ssh_host_ed25519_key'
+export const authorizedKeysPath = 'root/.ssh/authorized_keys'
+
 const sshdSettings = `PasswordAuthentication no
 PermitRootLogin prohibit-password
 UseDNS no
 PrintMotd no
 UsePAM no
 MaxSessions 60
-HostKey /etc/ssh/ssh_host_ed25519_key
+HostKey /${hostKeyPath}
 `
 
 /**
@@ -131,11 +135,11 @@ export const writeMachineRoot = async (
     // rejects them at once.
     ['etc/resolv.conf', `nameserver ${gateway}\noptions timeout:1 attempts:1\n`, 0o644],
     ['etc/machine-id', `${deriveMachineId(cluster.name, machine.name)}\n`, 0o444],
-    ['etc/ssh/ssh_host_ed25519_key', keys.hostKey, 0o600],
-    ['etc/ssh/ssh_host_ed25519_key.pub', keys.hostKeyPublic, 0o644],
+    [hostKeyPath, keys.hostKey, 0o600],
+    [`${hostKeyPath}.pub`, keys.hostKeyPublic, 0o644],
     ['etc/ssh/sshd_config.d/quorate-lab.conf', sshdSettings, 0o600],
     ['etc/systemd/journald.conf.d/quorate-lab.conf', journalSettings, 0o644],
-    ['root/.ssh/authorized_keys', keys.authorizedKey, 0o600],
+    [authorizedKeysPath, keys.authorizedKey, 0o600],
     // A no-op replacement. Otherwise `systemctl enable` would update the links of SysV init
     // scripts, and systemd would reload all units for each one.
     ['usr/lib/systemd/systemd-sysv-install', '#!/bin/sh\nexit 0\n', 0o755],

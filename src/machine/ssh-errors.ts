@@ -116,7 +116,7 @@ const refusalProblems: readonly ProblemName[] = [
 ]
 
 /** Whether a host has responded, but does not let quorate run commands. */
-export const isSshRefusal = (error: unknown): boolean =>
+export const isSshRefusal = (error: unknown): error is ProblemError =>
   error instanceof ProblemError &&
   refusalProblems.some((name) => problemCodes[name] === error.problem.code)
 

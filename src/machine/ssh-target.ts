@@ -43,6 +43,8 @@ export interface SshTarget {
   direct?: readonly string[]
   /** Called before each command. Throws if this process must no longer change the host. */
   check?: () => void
+  /** The hint for an SSH problem with this code, if the user's own ssh cannot reach the host. */
+  adviseRepair?: (code: string, machine: string) => Promise<string | undefined>
 }
 
 /**

@@ -38,6 +38,7 @@ import {
   toSshConnectionError,
 } from './ssh-errors.js'
 import { buildPinnedAddressOptions, resolveSshLogin, type SshLogin } from './ssh-login.js'
+import { withSshRepair } from './ssh-repairs.js'
 import { buildSshArgv, getControlPath, type SshTarget } from './ssh-target.js'
 import { traceChild } from './trace-child.js'
 import { stallMs, uploadOverSsh } from './upload.js'
@@ -354,7 +355,8 @@ export class SshMachine implements Machine {
     // it.
     if (result.exit === sshFailureStatus) {
       if (!result.stderr.includes(command.mark)) {
-        throw toSshConnectionError(login, result.stderr, description, markerIndex >= 0)
+        const error = toSshConnectionError(login, result.stderr, description, markerIndex >= 0)
+        throw await withSshRepair(error, this.#target, login, result.stderr)
       }
       result.stderr = result.stderr.replace(`${command.mark}\n`, '')
     }

@@ -9,6 +9,8 @@ export interface MachineFacts {
   reachable: boolean
   /** Why the machine was unreachable. */
   error?: string
+  /** The hint, if starting the machine may not help: for example, if it refuses the login. */
+  repair?: string
   hostname: string
   kernel: string
   /** Architecture with Go's name: amd64, arm64. Undefined if the machine is unreachable. */

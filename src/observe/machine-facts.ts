@@ -6,8 +6,10 @@ import { countCpus } from '../base/cpu-list.js'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import type { Machine } from '../machine/machine.js'
+import { isSshRefusal } from '../machine/ssh-errors.js'
 import { type Cluster, listApiEndpointAddresses } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
+import { ProblemError } from '../model/problem.js'
 import { buildMachineScript, type MachineFactsQuery } from './machine-script.js'
 
 const createEmptyFacts = (machine: string, observedAtMs: number): MachineFacts => ({
@@ -33,6 +35,20 @@ export const unreachableFacts = (machine: string, error: string): MachineFacts =
   ...createEmptyFacts(machine, Date.now()),
   error,
 })
+
+/** Whether the error has a better hint than to start the machine. */
+const hasOwnHint = (error: unknown): error is ProblemError =>
+  error instanceof ProblemError && (error.problem.diagnosis !== undefined || isSshRefusal(error))
+
+const buildRefusedFacts = async (
+  machine: string,
+  { problem }: ProblemError,
+): Promise<MachineFacts> => {
+  const { getProblemTexts } = await import('../model/codes.js')
+  const { message, remedy } = getProblemTexts(problem)
+
+  return { ...unreachableFacts(machine, message), repair: remedy }
+}
 
 interface IpLink {
   ifname?: string
@@ -201,15 +217,22 @@ export const observeMachine = async (
   options: { timeoutMs?: number; signal?: AbortSignal } = {},
 ): Promise<MachineFacts> => {
   const startedMs = Date.now()
+  const runOptions = {
+    timeoutMs: options.timeoutMs ?? 10_000,
+    ...(options.signal ? { signal: options.signal } : {}),
+  }
+
   try {
     const result = await machine.sh(buildMachineScript(query), {
-      timeoutMs: options.timeoutMs ?? 10_000,
+      ...runOptions,
       allowFailure: true,
-      ...(options.signal ? { signal: options.signal } : {}),
     })
 
     const endedMs = Date.now()
     if (!result.stdout.startsWith('clock ')) {
+      // An empty script fails too if sudo is the cause, and throws its problem.
+      await machine.sh('# runs?\n', runOptions)
+
       const reason = result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`
       return { ...createEmptyFacts(machine.name, endedMs), error: reason }
     }
@@ -217,6 +240,8 @@ export const observeMachine = async (
     return parseMachineFacts(machine.name, result.stdout, startedMs, endedMs)
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
+    if (hasOwnHint(error)) return buildRefusedFacts(machine.name, error)
+
     return unreachableFacts(machine.name, describeError(error))
   }
 }

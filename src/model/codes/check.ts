@@ -492,7 +492,8 @@ To investigate:
     'Machine unreachable',
     '{start}',
     `The machine does not respond over SSH at its own address. It is off, it hangs, the network is
-interrupted, or SSH rejects the login. In a lab, quorate up starts it again.
+interrupted, or SSH rejects the login. In a lab, quorate up starts a machine that is off. If the
+host key has changed or the login is rejected, the hint has the repair for that instead.
 
 To see why SSH fails:
   quorate ssh NAME -- true`,

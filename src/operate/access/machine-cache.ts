@@ -104,7 +104,11 @@ export const createMachineCache = (
     // Nothing may be changed without facts. The error is not cached, so the next step tries again.
     throw problemError(
       'machine-unreachable',
-      { address: machine.address, reason: facts.error ?? 'no response' },
+      {
+        address: machine.address,
+        reason: facts.error ?? 'no response',
+        ...(facts.repair ? { start: facts.repair } : {}),
+      },
       { machine: name },
     )
   })

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import { describeError } from '../../base/describe-error.js'
 import { lifetimes } from '../../config/lifetimes.js'
 import type { Machine } from '../../machine/machine.js'
+import { isSshRefusal } from '../../machine/ssh-errors.js'
 import { problem, problemError } from '../../model/problem.js'
 import { type CertificateFile, readCertificateFiles } from '../../observe/certificate-files.js'
 import { renewLeaves } from '../../pki/leaves.js'
@@ -61,10 +62,10 @@ export const listCertificates = (
     const queries = cluster.machines.map(async ({ name, address }) =>
       listMachineCertificates(fleet.machine(name)).catch((error: unknown) => {
         const data = { address, reason: describeError(error) }
-        options.emit({
-          type: 'warned',
-          problem: problem('machine-unreachable', data, { machine: name, severity: 'warning' }),
-        })
+        const cause = isSshRefusal(error)
+          ? error.problem
+          : problem('machine-unreachable', data, { machine: name })
+        options.emit({ type: 'warned', problem: { ...cause, severity: 'warning' } })
 
         return []
       }),

@@ -7,6 +7,7 @@ import { constants } from 'node:os'
 import { describeError } from '../../base/describe-error.js'
 import { formatShellCommand } from '../../machine/process.js'
 import { SshMachine } from '../../machine/ssh.js'
+import { isSshRefusal } from '../../machine/ssh-errors.js'
 import { traceChild } from '../../machine/trace-child.js'
 import { problemError } from '../../model/problem.js'
 import { withApiRelay } from '../access/api-relay.js'
@@ -69,6 +70,8 @@ const requireReachable = async (machine: SshMachine): Promise<void> => {
   try {
     await machine.exec(['true'], { timeoutMs: 5000 })
   } catch (cause) {
+    if (isSshRefusal(cause)) throw cause
+
     throw problemError(
       'machine-unreachable',
       { address: machine.address, reason: describeError(cause) },
