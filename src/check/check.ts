@@ -174,6 +174,7 @@ const workerParts: readonly Part[] = [
   'pods',
   'probes',
   'node-services',
+  'name-servers',
   'startup',
   'components',
 ]

@@ -16,6 +16,7 @@ import { etcdChecks } from './etcd.js'
 import { leaseChecks } from './leases.js'
 import { loadBalancerChecks } from './load-balancer.js'
 import { machineChecks } from './machines.js'
+import { nameServerChecks } from './name-servers.js'
 import { nodeChecks } from './nodes.js'
 import { featureChecks } from './of-features.js'
 import { serviceChecks } from './services.js'
@@ -39,6 +40,7 @@ const orderedChecks: readonly Check[] = [
   ...dnsChecks,
   ...serviceChecks,
   ...workloadChecks,
+  ...nameServerChecks,
   ...loadBalancerChecks,
   ...startupChecks,
   ...apiHealthChecks,

@@ -68,6 +68,7 @@ const pollIntervals: Readonly<Record<Part, number>> = {
   probes: 2,
   'node-services': 2,
   'dns-scale': 5,
+  'name-servers': 10,
   startup: 10,
   components: 10,
   writes: 10,

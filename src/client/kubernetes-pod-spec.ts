@@ -58,6 +58,8 @@ export interface PodSpec {
   restartPolicy?: string
   terminationGracePeriodSeconds?: number
 
+  dnsPolicy?: string
+  dnsConfig?: { nameservers?: string[] }
   hostNetwork?: boolean
   hostPID?: boolean
   hostIPC?: boolean

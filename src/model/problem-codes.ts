@@ -474,6 +474,8 @@ export const problemCodes = {
   'node-not-initialised': 'Q5620',
   'coredns-replicas-missing': 'Q5701',
   'coredns-disruption-budget-missing': 'Q5702',
+  'coredns-name-servers-differ': 'Q5703',
+  'pods-have-no-name-server': 'Q5704',
   'probe-pod-not-ready': 'Q5801',
   'pod-cannot-reach-api': 'Q5802',
   'pod-cannot-reach-pod': 'Q5803',

@@ -1,4 +1,5 @@
 import type { MachineComponents } from './components/facts.js'
+import type { NodeDnsFacts } from './dns-facts.js'
 import type { EndpointNameFacts } from './endpoint-name.js'
 
 /**
@@ -26,6 +27,7 @@ export interface Live {
   dnsPolicy?: string
   /** The desired replica count of the CoreDNS Deployment. */
   dnsScale?: number
+  nameServers?: NodeDnsFacts[]
   nodeServices?: NodeServices[]
   startup?: StartupFacts[]
   components?: MachineComponents[]

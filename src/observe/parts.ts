@@ -35,6 +35,7 @@ import { observeCertificateFiles } from './certificate-files.js'
 import { observeComponents } from './components/facts.js'
 import type { Connections } from './connections.js'
 import { describeDamage, findDamagedObjects } from './damaged-objects.js'
+import { observeDns } from './dns-facts.js'
 import { observeEndpointName } from './endpoint-name.js'
 import { observeEtcdDisk } from './etcd-disk.js'
 import { findReachableExtraMembers, observeEtcd } from './etcd-facts.js'
@@ -74,6 +75,7 @@ export type Part =
   | 'probes'
   | 'node-services'
   | 'dns-scale'
+  | 'name-servers' // those of CoreDNS, and those that new pods get
   | 'startup' // what would fail at a machine's next boot
   | 'components' // the services and static pods of each machine
   | 'writes' // dry-run creates, which test admission
@@ -308,14 +310,19 @@ const collectComponents = async (ctx: PartContext): Promise<PartObservation> => 
   return { components: await Promise.all(requests) }
 }
 
-const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> => {
-  // The dry runs have a long deadline, so they are sent only to a server that is ready.
+const requireReadyServer = async (ctx: PartContext): Promise<KubernetesClient> => {
   const client = await ctx.connections.anyServer.ready(0, {
     askMs: ctx.deadlineMs,
     signal: ctx.signal,
   })
   if (!client) throw new Error('no API server is ready')
 
+  return client
+}
+
+const collectBlockedWrites = async (ctx: PartContext): Promise<PartObservation> => {
+  // The dry runs have a long deadline, so they are sent only to a server that is ready.
+  const client = await requireReadyServer(ctx)
   return { blockedWrites: await findBlockedWrites(client, ctx.cluster, toCallOptions(ctx)) }
 }
 
@@ -340,6 +347,14 @@ const collectDnsScale = async (ctx: PartContext): Promise<PartObservation> => {
   const scale = await queryAny(ctx, (client, call) => client.find<Scale>(path, call))
 
   return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
+}
+
+const collectNameServers = async (ctx: PartContext): Promise<PartObservation> => {
+  // A kubelet that does not respond must not make the request fail over to the next API server.
+  const client = await requireReadyServer(ctx)
+  const access = { cluster: ctx.cluster, fleet: ctx.fleet, client, call: toCallOptions(ctx) }
+
+  return { nameServers: await observeDns(access) }
 }
 
 const collectNodeServices = async (ctx: PartContext): Promise<PartObservation> => {
@@ -473,6 +488,7 @@ export const partCollectors: Readonly<
   permissions: collectPermissions,
   objects: collectObjects,
   'dns-scale': collectDnsScale,
+  'name-servers': collectNameServers,
   'node-services': collectNodeServices,
   'api-addresses': collectApiAddresses,
   budgets: collectBudgets,

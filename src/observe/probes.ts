@@ -11,6 +11,7 @@ import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
+import { hasKnownDns } from '../render/cluster-dns.js'
 import { probeName, probeNamespace, probePort } from '../render/probe.js'
 import type { ProbeResponse } from './live.js'
 import { toPodFacts } from './objects.js'
@@ -143,7 +144,7 @@ const maxConcurrentTests = 48
 /**
  * Tests the connections of the ready probe pods on the machines of the cluster, in parallel and
  * through the API server. Omits pods that are not ready; another check reports them. With
- * `onlyPod`, tests that pod instead, which runs the same binary.
+ * `onlyPod`, tests that pod instead, which runs the same binary, also with the user's own DNS.
  */
 export const queryProbes = async (
   client: KubernetesClient,
@@ -162,10 +163,11 @@ export const queryProbes = async (
   const podNames = new Set(probePods.map((pod) => pod.name))
   const services = await listServiceHosts(client, cluster, options)
 
+  const testsNames = onlyPod ? hasKnownDns(cluster) : hasCoredns(cluster)
   const tests = pods.flatMap((pod, index) => {
     const nextPod = pods[(index + 1) % pods.length]
     return listConnectionTests(nextPod === pod ? undefined : nextPod, podNames, services)
-      .filter((test) => test.targetKind !== 'name' || hasCoredns(cluster))
+      .filter((test) => test.targetKind !== 'name' || testsNames)
       .map((test) => ({ pod, test }))
   })
 

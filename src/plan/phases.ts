@@ -189,7 +189,7 @@ const afterDrains = [all('nodes/drain'), all('reboot/machine')]
 /** Runs after the health checks, because a replica may move only to a healthy worker. */
 export const dnsPlacementPhase = phase(
   'dns/placement',
-  'CoreDNS runs on its preferred nodes',
+  'CoreDNS is up to date, on its preferred nodes',
   'cluster',
   [all('claims/hold')],
   { applies: hasCoredns, follows: afterDrains },

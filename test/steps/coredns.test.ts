@@ -3,6 +3,7 @@ import { faultTable } from '../../src/drill/faults/table.js'
 import { predictFault } from '../../src/drill/predict.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { isRollingOut } from '../../src/steps/coredns/deployment.js'
+import { listReplacementNodes } from '../../src/steps/coredns/name-servers.js'
 import { findPreemptedNode } from '../../src/steps/coredns/preemption.js'
 import { chooseReplicaToMove } from '../../src/steps/coredns/rebalance.js'
 import { demo } from '../support/demo.js'
@@ -38,6 +39,31 @@ const workloads = (pods, lastNode = {}) => ({
   pods,
   volumes: [],
   budgets: [],
+})
+
+describe('the replacement of an evicted replica', () => {
+  const selector = { matchLabels: { 'pod-template-hash': 'abc' } }
+  const spread = { topologyKey: 'host', maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }
+  const spec = { topologySpreadConstraints: [{ ...spread, labelSelector: selector }] }
+  const replicas = [replica('w-1', spec), replica('w-2', spec)]
+
+  const listNodes = (...fullNodes) => {
+    const objects = workloads([...replicas, ...fullNodes.map((name) => application(name, '850m'))])
+    for (const { metadata } of objects.nodes) metadata.labels.host = metadata.name
+    return listReplacementNodes(demo, objects, { replica: replicas[0] })
+  }
+
+  it('starts on the same worker, if that has room for both', () => {
+    expect(listNodes()).toEqual(['w-1'])
+  })
+
+  it('starts on a control plane if the workers are full', () => {
+    expect(listNodes('w-1', 'w-2')).toEqual(['cp-1'])
+  })
+
+  it('has no node if it would have to preempt a pod', () => {
+    expect(listNodes('w-1', 'w-2', 'cp-1', 'cp-1')).toEqual([])
+  })
 })
 
 describe('a rollout of CoreDNS on full workers', () => {

@@ -1,17 +1,21 @@
+import { fallBackTo } from '../../base/trace.js'
 import { checkAfterRestart } from '../../check/run-checks.js'
 import { queryApiServer } from '../../drain/access.js'
 import { observeThroughApi } from '../../steps/api-access.js'
+import type { StepContext } from '../../steps/context.js'
 import {
   findCorednsDeployment,
   hasOutdatedPods,
   isRollingOut,
   waitForCorednsDeployment,
 } from '../../steps/coredns/deployment.js'
+import { planReplacement, replaceOutdatedReplicas } from '../../steps/coredns/name-servers.js'
 import {
   findReplicaToMove,
   rebalanceCoredns,
   waitUntilSchedulable,
 } from '../../steps/coredns/rebalance.js'
+import { listStandIns } from '../../steps/coredns/stand-in.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 import { getObserveOptions } from './check-steps.js'
@@ -23,7 +27,7 @@ const requiredChecks = ['dns', 'nodes', 'workload']
  * Why no working replica may be evicted. `failedChecks` are those that fail now, in addition to the
  * failures that the command tolerates.
  */
-const findMoveObstacle = (
+export const findMoveObstacle = (
   { toleratedFailures }: Session,
   failedChecks: readonly string[] = [],
 ): string | undefined => {
@@ -60,23 +64,47 @@ export const placeDnsAfterUncordon = async (session: Session, node: string): Pro
   await rebalanceCoredns(ctx)
 }
 
+/** Why the name servers of CoreDNS give the step work. A failure to read them stops no change. */
+const findNameServerWork = async (ctx: StepContext): Promise<string | undefined> => {
+  const [replacement, standIns] = await Promise.all([
+    planReplacement(ctx).catch(fallBackTo(undefined)),
+    queryApiServer(ctx, listStandIns),
+  ])
+  if (typeof replacement === 'object') {
+    return `replicas are replaced, to get the name servers ${replacement.servers.join(', ')}`
+  }
+
+  return standIns.length > 0 ? 'a temporary pod is left' : undefined
+}
+
+interface DnsOptions {
+  /** Also replace the replicas whose name servers are outdated. */
+  updatesNameServers?: boolean
+}
+
 /**
- * Completes a CoreDNS rollout, and moves the replicas back to the workers. The checks have already
- * passed, and run again after each of these two actions.
+ * Completes a CoreDNS rollout, replaces outdated replicas, and moves the replicas back to the
+ * workers. The checks have already passed, and run again after each of these actions.
  */
-const createDnsPlacementWork = (session: Session, checks: StepWork): StepWork => ({
+const createDnsPlacementWork = (
+  session: Session,
+  checks: StepWork,
+  { updatesNameServers }: DnsOptions,
+): StepWork => ({
   observe: async (ctx) => {
     if (findMoveObstacle(session)) return { state: 'done' }
 
     return observeThroughApi(ctx, async (client) => {
-      const [deployment, replica] = await Promise.all([
+      const [deployment, replica, nameServerWork] = await Promise.all([
         findCorednsDeployment(client),
         findReplicaToMove(ctx),
+        updatesNameServers ? findNameServerWork(ctx) : undefined,
       ])
       if (deployment && isRollingOut(deployment)) {
         return { state: 'todo', reason: 'its pods are being replaced' }
       }
 
+      if (nameServerWork) return { state: 'todo', reason: nameServerWork }
       if (!replica) return { state: 'done' }
 
       return {
@@ -95,6 +123,9 @@ const createDnsPlacementWork = (session: Session, checks: StepWork): StepWork =>
       await checks.run(ctx, machine)
     }
 
+    const replacedReplicas = updatesNameServers ? await replaceOutdatedReplicas(ctx) : 0
+    if (replacedReplicas > 0) await checks.run(ctx, machine)
+
     const movedReplicas = await rebalanceCoredns(ctx)
     if (movedReplicas > 0) await checks.run(ctx, machine)
   },
@@ -106,7 +137,8 @@ const createDnsPlacementWork = (session: Session, checks: StepWork): StepWork =>
 export const createFinalChecks = (
   session: Session,
   checks: StepWork,
+  options: DnsOptions = {},
 ): Record<string, StepWork> => ({
   'claims/hold': checks,
-  'dns/placement': createDnsPlacementWork(session, checks),
+  'dns/placement': createDnsPlacementWork(session, checks, options),
 })

@@ -32,6 +32,7 @@ export const pollIntervalsMs: Readonly<Record<WatchedPart, number>> = {
   backups: 2 * minute,
   web: 2 * minute,
   'dns-scale': 5 * minute,
+  'name-servers': 5 * minute,
   probes: 5 * minute,
   'node-services': 5 * minute,
   'etcd-disks': 5 * minute,

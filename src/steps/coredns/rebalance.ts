@@ -100,22 +100,27 @@ export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | un
  * Makes terminating pods count as running, because the scheduler reserves a pod's requests until it
  * is gone.
  */
-const withTerminatingAsRunning = (workloads: Workloads): Workloads => ({
+export const withTerminatingAsRunning = (workloads: Workloads): Workloads => ({
   ...workloads,
   pods: workloads.pods.map((pod) =>
     isPodTerminating(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod,
   ),
 })
 
-/** Evicts one replica as soon as a worker has room. Returns the reason if it could not. */
-const evictReplica = async (ctx: RebalanceContext): Promise<string | undefined> => {
+/**
+ * Evicts a replica as soon as `choose` returns one instead of a reason, and the disruption budget
+ * allows it. Returns the last reason if it could not.
+ */
+export const evictReplica = async (
+  ctx: ApiAccess,
+  choose: () => Promise<Pod | string>,
+): Promise<string | undefined> => {
   let obstacle: string | undefined
 
   const tryEvict = async (): Promise<true | undefined> => {
-    const workloads = withTerminatingAsRunning(await readWorkloads(ctx))
-    const replica = chooseReplicaToMove(ctx.cluster, workloads)
-    if (!replica) {
-      obstacle = 'no worker has room for it'
+    const replica = await choose()
+    if (typeof replica === 'string') {
+      obstacle = replica
       return undefined
     }
 
@@ -159,13 +164,18 @@ export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> =
   const maxMoves = findMisplacedReplicas(ctx.cluster, initialPods).length
   if (maxMoves === 0) return 0
 
+  const chooseIfRoom = async (): Promise<Pod | string> => {
+    const workloads = withTerminatingAsRunning(await readWorkloads(ctx))
+    return chooseReplicaToMove(ctx.cluster, workloads) ?? 'no worker has room for it'
+  }
+
   for (let moveCount = 0; ; moveCount++) {
     const replica = await findReplicaToMove(ctx)
     if (!replica) return moveCount
 
     const obstacle =
       moveCount < maxMoves
-        ? await evictReplica(ctx)
+        ? await evictReplica(ctx, chooseIfRoom)
         : 'the scheduler has chosen that node instead of a free worker'
     if (obstacle) {
       ctx.emit({

@@ -23,7 +23,7 @@ import {
   rollBackAndFail,
   rollBackRegistries,
 } from './rollback.js'
-import { predictUntestable } from './testability.js'
+import { predictUntestable, warnUntested } from './testability.js'
 
 const readPendingRecord = async (
   ctx: StepContext,
@@ -62,7 +62,7 @@ const extendRecord = async (
   return { previous: [...previous, ...unsavedFiles], baseline: { ...nodeBaseline, pulled } }
 }
 
-/** Workers change in the order of the cluster file, and the first one is tested for its like. */
+/** Workers change in the order of the cluster file, so an earlier one may be tested for its like. */
 const hasEarlierTwin = ({ cluster }: StepContext, machine: string): boolean => {
   const { roles, kubelet } = getMachineByName(cluster.machines, machine)
   if (roles.length > 1 || !roles.includes('worker')) return false
@@ -88,15 +88,27 @@ const buildChangeKey = (
   return JSON.stringify([getMachineByName(ctx.cluster.machines, machine).roles, changedLines])
 }
 
+/** Whether a node whose test pod is optional can run it. Warns otherwise. */
+const canRunTestPod = async (ctx: StepContext, machine: string): Promise<boolean> => {
+  const [loss] = await predictUntestable(ctx, machine, { needsRoom: true }).catch(fallBackTo([]))
+  if (loss) warnUntested(ctx, machine, 'new pods', String(loss.problem.data?.reason))
+  return !loss
+}
+
 /**
  * Smoke-tests a node after `work` has changed its kubelet or containerd configuration. On a
  * regression, the previous files are restored, and configuration-taken-back or take-back-failed
  * stops the rollout.
  *
- * The test pod is skipped once it has passed on a node with the same roles and changes. `path` is
- * where each machine stores the record of its pending test.
+ * Every node runs the test pod, because a setting may depend on something that only some nodes
+ * have. A node without room is exempt once the pod has passed on one with the same roles and
+ * changes, except with `changesDns`. `path` is where a machine stores the record of its pending test.
  */
-export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
+export const withConfigSmokeTest = (
+  work: StepWork,
+  path: string,
+  { changesDns = false } = {},
+): StepWork => {
   const verifiedChanges = new Set<string>()
 
   // Registry settings that restart nothing reach all nodes at once, also those without an image to
@@ -112,7 +124,8 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
     if (await isSmokeTestPending(ctx, machine, path)) return []
     if (!restartsUnit(await listFilesToSave(ctx, machine, differences))) return []
 
-    return predictUntestable(ctx, machine, { needsRoom: !hasEarlierTwin(ctx, machine) })
+    const needsRoom = changesDns || !hasEarlierTwin(ctx, machine)
+    return predictUntestable(ctx, machine, { needsRoom })
   }
 
   return {
@@ -126,7 +139,8 @@ export const withConfigSmokeTest = (work: StepWork, path: string): StepWork => {
       if (!needsTest) return work.run(ctx, machine)
 
       const changeKey = buildChangeKey(ctx, machine, differences, files)
-      const withPod = !verifiedChanges.has(changeKey)
+      const isPodOptional = !changesDns && verifiedChanges.has(changeKey)
+      const withPod = !isPodOptional || (await canRunTestPod(ctx, machine))
       const earlierRecord = pendingRecord ?? { previous: [], baseline: {} }
       const record = await extendRecord(ctx, machine, earlierRecord, files, { withPod })
       await writeRecord(ctx, machine, path, record)

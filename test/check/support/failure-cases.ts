@@ -928,6 +928,34 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     }),
   ]),
   unknownWhen('nodes/services', 'a node does not respond', (_, live) => live.nodeServices?.pop()),
+  falseWhen(
+    'dns/upstreams',
+    'Q5703',
+    'a host has another name server',
+    'w-1',
+    /w-1: forwards to 10.0.0.1 \(timed out\), but a new replica would use 10.0.0.2/,
+    (_, live) => {
+      const responses = { '10.0.0.1': 'timed out', '10.0.0.2': 'NOERROR' }
+      Object.assign(itemAt(live.nameServers, 3).replicas[0], { next: ['10.0.0.2'], responses })
+    },
+  ),
+  unknownWhen('dns/upstreams', 'a replica cannot be read', (_, live) => {
+    itemAt(live.nameServers, 3).replicas = { error: 'no route to host' }
+  }),
+  falseWhen(
+    'dns/nodes',
+    'Q5704',
+    'a node lacks its cache',
+    'w-1',
+    /w-1: 10.96.0.11 \(timed out\)/,
+    (_, live) => {
+      const responses = { '10.96.0.11': 'timed out' }
+      itemAt(live.nameServers, 3).clusterDns = { servers: ['10.96.0.11'], responses }
+    },
+  ),
+  unknownWhen('dns/nodes', 'a kubelet does not respond', (_, live) => {
+    itemAt(live.nameServers, 3).clusterDns = { error: 'connection refused' }
+  }),
   falseWhen('dns/budget', 'Q5702', 'there is none', undefined, /none of 1 budgets/, (_, live) => {
     itemAt(live.budgets, 0).matchLabels = { app: 'other' }
   }),

@@ -340,6 +340,13 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
   unreadyAddons: [],
   missingPermissions: [],
   deletedObjects: [],
+  nameServers: nodes(cluster).map(({ name }) => ({
+    node: name,
+    clusterDns: 'not-queried',
+    replicas: [
+      { pod: 'coredns', current: ['10.0.0.1'], next: ['10.0.0.1'], file: '/etc/resolv.conf' },
+    ],
+  })),
   nodeServices: nodes(cluster).map((node) => ({
     node: node.name,
     proxy: 'ok',

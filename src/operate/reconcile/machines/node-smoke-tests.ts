@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { getPodNetworkMode } from '../../../features/pod-network/model.js'
 import { keepsComponents } from '../../../features/takeover/model.js'
 import type { Cluster } from '../../../model/cluster.js'
+import { listClusterDnsSettings } from '../../../render/cluster-dns.js'
 import {
   withApplicationBaseline,
   withApplicationTest,
@@ -56,13 +57,16 @@ export const smokeTestNewSettings = async (session: Session): Promise<Contributi
     (await isUnchanged(session, getBinarySettings)) &&
     !(await changesNetwork(session)) &&
     (await hasTestableNodes(session))
-  const wrap = shouldTest ? withConfigSmokeTest : withoutSmokeTest
+  const changesDns = !(await isUnchanged(session, listClusterDnsSettings))
 
   return {
     around: Object.fromEntries(
       Object.entries(configSmokeTestPaths).map(([phase, path]) => [
         phase,
-        (work: StepWork) => wrap(work, path),
+        (work: StepWork) =>
+          shouldTest
+            ? withConfigSmokeTest(work, path, { changesDns })
+            : withoutSmokeTest(work, path),
       ]),
     ),
   }

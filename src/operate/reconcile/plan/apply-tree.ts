@@ -153,6 +153,8 @@ const healthChecks = (
 
   return {
     stages: [core.healthChecks],
-    work: createFinalChecks(session, createChecksWork(session, { ...checks, repairs })),
+    work: createFinalChecks(session, createChecksWork(session, { ...checks, repairs }), {
+      updatesNameServers: addons === 'all',
+    }),
   }
 }

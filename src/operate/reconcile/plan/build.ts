@@ -21,6 +21,7 @@ import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'
 import { getObserveOptions } from '../../change/check-steps.js'
 import { buildStepTree } from '../../change/contribution.js'
+import { warnOfNameServers } from '../../change/dns-warnings.js'
 import { planTree, runTree, type StepTree } from '../../change/engine.js'
 import type { Provider } from '../../provider/provider.js'
 import { recordApplied, recordIntended } from '../../state/applied.js'
@@ -183,6 +184,7 @@ export const buildCluster = async (
   const relayPort = await machineSource.provider.getRelayPort()
   const kubeconfigPath = await writeKubeconfig(session, relayPort)
   reportAddons(session, outcome, addons === 'all')
+  if (addons === 'all' && !goal) await warnOfNameServers(session)
 
   return { outcome, checks, kubeconfigPath }
 }

@@ -12,6 +12,8 @@ import {
   isSameMachine,
   type MachineSpec,
 } from '../../../model/cluster.js'
+import { hasCoredns } from '../../../model/node.js'
+import { setsClusterDns, withoutClusterDns } from '../../../render/cluster-dns.js'
 import {
   findNewBalancers,
   findPreviousBalancers,
@@ -19,7 +21,7 @@ import {
 } from '../../access/balancer-changes.js'
 import { type Target, withCurrentAccess } from '../../access/cluster-target.js'
 import type { ChangeContext } from '../../change/context.js'
-import { readIntended, readPossibleSpecs } from '../../state/applied.js'
+import { readApplied, readIntended, readPossibleSpecs } from '../../state/applied.js'
 import {
   buildOverlapCluster,
   findMachinesLeavingEarly,
@@ -166,6 +168,21 @@ export const splitChange = async (
   return [...earlyParts, lastPart]
 }
 
+/**
+ * Whether the add-ons must be ready before the kubelets get their first clusterDNS, because one of
+ * them may be that name server. Pods have the DNS Service until then.
+ */
+const needsAddonsFirst = async ({ cluster, state }: Target): Promise<boolean> => {
+  const { manifests = [], charts = [] } = cluster.addons ?? {}
+  if (manifests.length + charts.length === 0 || !setsClusterDns(cluster)) return false
+  if (!(await readApplied(state))) return false
+
+  const recordedSpecs = await readPossibleSpecs(state)
+  return recordedSpecs.every(
+    (spec) => !setsClusterDns(spec) && hasCoredns(spec) === hasCoredns(cluster),
+  )
+}
+
 /** Builds a round for each part of the change. The last round applies the desired cluster. */
 export const buildClusterFileRounds = async (
   { target, baseline }: ChangeContext,
@@ -191,6 +208,12 @@ export const buildClusterFileRounds = async (
     const aim = [i === 0 ? scope.aim : '', part.aim].filter(Boolean).join(', ')
     return { ...part, ...roundOptions, aim, addons, measure, onAccepted }
   })
+
+  const isSingleRound = rounds.length === 1 && !previous
+  if (addons === 'all' && isSingleRound && (await needsAddonsFirst(target))) {
+    const aim = 'the add-ons start before the kubelets get clusterDNS'
+    rounds.unshift({ cluster: withoutClusterDns(target.cluster), aim, addons, onAccepted })
+  }
 
   const quotaOnlyCluster = scope.repair ? undefined : buildQuotaOnlyCluster(baseline)
   if (quotaOnlyCluster) {

@@ -10,8 +10,12 @@ import {
 import { createTarget } from '../../../../src/operate/access/cluster-target.js'
 import { refuseRenamedHosts } from '../../../../src/operate/change/guards/machines.js'
 import { findPreviousMachines } from '../../../../src/operate/reconcile/machines/previous-machines.js'
-import { splitChange } from '../../../../src/operate/reconcile/plan/split-change.js'
+import {
+  buildClusterFileRounds,
+  splitChange,
+} from '../../../../src/operate/reconcile/plan/split-change.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
+import { buildBaseline } from '../../support/baseline.js'
 import { buildChangeRecord, newStateForEachTest } from '../../support/state-root.js'
 
 newStateForEachTest()
@@ -219,4 +223,29 @@ it('a host that has another name in the file is refused, also if two machines ex
   // A restore has begun on the same hosts with other names.
   expect(listRefusals(withNewName, withNewName)).toEqual([])
   expect(await splitIntoClusters(stacked, withNewName)).toEqual([withNewName])
+})
+
+const withAddon = { ...stacked, addons: { manifests: ['/cache.yaml'] } }
+const withCache = { ...withAddon, kubelet: { config: { clusterDNS: ['10.96.0.11'] } } }
+
+it.each([
+  ['a running cluster gets it after its add-ons', [stacked], withCache, 2],
+  ['a new cluster gets it at once', [], withCache, 1],
+  ['a cluster without add-ons gets it at once', [stacked], { ...withCache, addons: {} }, 1],
+  ['a resumed change does not take it back', [withAddon, withCache], withCache, 1],
+])('the first clusterDNS: %s', async (_, [applied, intended], desired, roundCount) => {
+  const state = getStateDir('prod', 'hosts')
+  mkdirSync(state.dir, { recursive: true })
+  if (applied) writeFileSync(state.cluster, JSON.stringify(buildChangeRecord(applied)))
+  if (intended) {
+    writeFileSync(state.intended, JSON.stringify(buildChangeRecord(intended, { generation: 2 })))
+  }
+
+  const baseline = buildBaseline({ kind: 'apply' })
+  const context = { target: createTarget(desired, 'hosts'), baseline }
+  const rounds = await buildClusterFileRounds(context, undefined, { addons: 'all' })
+
+  expect(rounds.map(({ cluster }) => cluster.kubelet.config.clusterDNS)).toEqual(
+    [undefined, ['10.96.0.11']].slice(-roundCount),
+  )
 })
