@@ -42,7 +42,7 @@ sub read_response {
 
 # Repeats the query in case a packet is lost, as a resolver does.
 for (1 .. 3) {
-  for my $socket ($pending->handles) { send $socket, $query, 0 or finish($socket, lc "$!") }
+  for my $socket ($pending->handles) { send $socket, $query, 0 or finish($socket, 'rejected') }
   while (my @ready = $pending->can_read(0.5)) { finish($_, read_response($_)) for @ready }
 }
 
