@@ -31,6 +31,10 @@ interface Scope {
   machines: readonly string[]
   /** The check does not tell which of the machines is at fault. */
   isCollective?: boolean
+  /** Further machines whose absence would explain the failure. */
+  peers?: readonly string[]
+  /** The suspects instead of `components` while etcd has no quorum. */
+  withoutQuorum?: readonly string[]
   /** The checks, or their areas, whose failure explains this one. */
   explainedBy?: readonly string[]
   needsApi?: boolean
@@ -38,7 +42,7 @@ interface Scope {
 
 const etcdChecks = ['etcd/members', 'etcd/one-leader', 'etcd/voting']
 const addressChecks = ['virtual-ip/one-holder', 'virtual-ip/other-addresses']
-const managerChecks = ['virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members']
+const managerChecks = ['virtual-ip/standby', 'virtual-ip/members']
 
 const findBalancerScope = ({ cluster }: StepContext, check: FailedCheck): Scope | undefined => {
   const { id, machines = [], problem } = check
@@ -55,6 +59,10 @@ const findBalancerScope = ({ cluster }: StepContext, check: FailedCheck): Scope 
   if (managerChecks.includes(id)) return { components: managers, machines, explainedBy }
   if (addressChecks.includes(id)) return { components: managers, ...allBalancers, explainedBy }
 
+  if (id === 'virtual-ip/quorum') {
+    return { components: managers, machines, peers: allBalancers.machines }
+  }
+
   if (id === 'balancer/backends') {
     // A server that is down is the machine of this check, and the balancer that says so its name.
     const balancers = problem?.data.name ? [String(problem.data.name)] : machines
@@ -67,15 +75,14 @@ const findBalancerScope = ({ cluster }: StepContext, check: FailedCheck): Scope 
   return { components, ...allBalancers, explainedBy: addressChecks, needsApi: true }
 }
 
-const findScope = async (ctx: StepContext, check: FailedCheck): Promise<Scope | undefined> => {
+const findScope = (ctx: StepContext, check: FailedCheck): Scope | undefined => {
   const { id, machine, machines = [] } = check
 
   // Without a quorum, these checks also list the members that work.
   if (etcdChecks.includes(id)) return { components: ['etcd'], machines: machine ? [machine] : [] }
 
   if (id === 'control-plane/ready') {
-    const hasQuorum = (await readMemberList(ctx)) !== undefined
-    return { components: [hasQuorum ? 'kube-apiserver' : 'etcd'], machines }
+    return { components: ['kube-apiserver'], withoutQuorum: ['etcd'], machines }
   }
 
   if (id.startsWith('leases/')) {
@@ -166,28 +173,33 @@ export const findSuspectedFiles = async (
   check: FailedCheck,
   failedIds: readonly string[],
 ): Promise<ComponentCause[]> => {
-  const scope = ctx.cluster.observed ? undefined : await findScope(ctx, check)
+  const scope = ctx.cluster.observed ? undefined : findScope(ctx, check)
   if (!scope) return []
 
-  const suspectNames = [...scope.components, getProxyKind(ctx.cluster)]
+  const { components, withoutQuorum, machines, peers = [], isCollective } = scope
+  const suspectNames = [...components, ...(withoutQuorum ?? []), getProxyKind(ctx.cluster)]
   const evidence = await Promise.all(
-    selectMachines(ctx, scope.machines).map((name) => collectEvidence(ctx, name, suspectNames)),
+    selectMachines(ctx, [...machines, ...peers]).map((name) =>
+      collectEvidence(ctx, name, suspectNames),
+    ),
   )
+  if (evidence.every(({ edits, paths }) => edits.length + paths.missing.length === 0)) return []
 
   // A proxy that fails its own health check needs no other evidence, and explains the manager.
   const isBalancerCheck = findBalancerScope(ctx, check) !== undefined
   const isUnresponsive = (component: ComponentFacts): boolean => component.isUnresponsive === true
-  if (isBalancerCheck && evidence.some(({ components }) => components.some(isUnresponsive))) {
+  if (isBalancerCheck && evidence.some((facts) => facts.components.some(isUnresponsive))) {
     return evidence.flatMap((facts) => findSuspect(facts, isUnresponsive) ?? [])
   }
 
   const isUnknown = ({ error, isCutOff }: MachineEvidence): boolean => Boolean(error || isCutOff)
-  if (scope.isCollective && evidence.some(isUnknown)) return []
+  if ((isCollective || peers.length > 0) && evidence.some(isUnknown)) return []
 
+  const names = withoutQuorum && !(await readMemberList(ctx)) ? withoutQuorum : components
   const suspects = evidence
-    .filter((facts) => !isUnknown(facts))
-    .flatMap((facts) => findSuspect(facts, ({ name }) => scope.components.includes(name)) ?? [])
+    .filter((facts) => machines.includes(facts.machine) && !isUnknown(facts))
+    .flatMap((facts) => findSuspect(facts, ({ name }) => names.includes(name)) ?? [])
   if (suspects.length === 0 || (await isExplained(ctx, scope, failedIds))) return []
 
-  return scope.isCollective ? selectNewest(suspects) : suspects
+  return isCollective ? selectNewest(suspects) : suspects
 }

@@ -54,8 +54,8 @@ export const trackSuspects = (
   }
 }
 
-/** A search reads logs and files, and most waits are over by then. */
-const firstSearchMs = 10_000
+/** Before the first search, and after one without suspects, because it reads logs and files. */
+const searchPauseMs = 10_000
 
 /**
  * Returns a function that searches for the files behind `checks`, and lists all suspects once one
@@ -68,16 +68,18 @@ export const watchSuspects = (
   failedIds: readonly string[],
 ) => Promise<ComponentCause[]>) => {
   const selectFinal = trackSuspects()
-  const startedMs = realClock.nowMs()
+  let nextSearchMs = realClock.nowMs() + searchPauseMs
 
   return async (checks, failedIds) => {
-    if (realClock.nowMs() - startedMs < firstSearchMs) return []
+    if (realClock.nowMs() < nextSearchMs) return []
 
     const suspectsByCheck = await Promise.all(
       checks.map((check) => findSuspectedFiles(ctx, check, failedIds)),
     )
-    const failed = selectFinal(suspectsByCheck.flat())
+    const allSuspects = suspectsByCheck.flat()
+    if (allSuspects.length === 0) nextSearchMs = realClock.nowMs() + searchPauseMs
 
+    const failed = selectFinal(allSuspects)
     return suspectsByCheck.find((suspects) => suspects.some((one) => failed.includes(one))) ?? []
   }
 }

@@ -154,6 +154,14 @@ describe('an edit is not blamed', () => {
     expect(await explain(checks, { 'lb-1': state })).toBeUndefined()
   })
 
+  it('for a quorum that lacks another balancer', async () => {
+    const checks = [fail('virtual-ip/quorum', ['lb-1'])]
+    const edited = { 'lb-1': { facts: balancer, edits: keepalivedEdit } }
+
+    expect(await explain(checks, edited)).toBeDefined()
+    expect(await explain(checks, { ...edited, 'lb-2': { facts: [], isOff: true } })).toBeUndefined()
+  })
+
   it('while something that the component needs is down', async () => {
     const notReady = fail('nodes/ready', ['w-1'])
     expect(await explain([notReady, fail('endpoint/answers')], editedNode)).toBeUndefined()

@@ -6,13 +6,14 @@ import { toOutput } from './outputs.js'
 
 export interface MachineState {
   facts: string[]
+  isOff?: boolean
   /** The line that somebody has added to each file, the oldest edit first. */
   edits?: Record<string, string>
 }
 
 const written = 'port: 6443\n'
 
-const createMachine = (name: string, { facts, edits = {} }: MachineState) => {
+const createMachine = (name: string, { facts, isOff, edits = {} }: MachineState) => {
   const editFacts = Object.keys(edits).map((path, i) => `edited ${path}\nchanged ${path} ${i}`)
 
   return {
@@ -21,7 +22,7 @@ const createMachine = (name: string, { facts, edits = {} }: MachineState) => {
       if (path in edits) return `${written}${edits[path]}\n`
       return path.startsWith(recordPath('')) ? written : undefined
     },
-    sh: async () => ({ stdout: toOutput(...facts, ...editFacts) }),
+    sh: async () => ({ stdout: isOff ? '' : toOutput(...facts, ...editFacts) }),
   }
 }
 
