@@ -7,11 +7,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { runProcess } from '../../src/machine/process.js'
 import { hintContext } from '../../src/model/hint-context.js'
+import { problem } from '../../src/model/problem.js'
 import { describeDamage, findDamagedObjects } from '../../src/observe/damaged-objects.js'
 import { findMissingPermissions, listPermissions } from '../../src/observe/permissions.js'
 import { endpointUrl } from '../../src/render/endpoint.js'
 import { declareObjects } from '../../src/steps/cluster-objects.js'
-import { diagnoseSettings } from '../../src/steps/diagnosis/settings.js'
+import { createSettingErrorFinder, diagnoseSettings } from '../../src/steps/diagnosis/settings.js'
 import { uploadKubeadmConfig } from '../../src/steps/kubeadm-records.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -206,6 +207,28 @@ kubernetesVersion: ${await server.client.version()}
     expect(causes[0].text).toMatch(cause)
 
     await follow(hint)
+    await expectHealthy()
+  })
+
+  it('end a wait for a pod that needs the scheduler, but not for one that has a node', async () => {
+    await shell('kubectl delete clusterrolebinding system:kube-scheduler')
+    await expect.poll(listMissing, { timeout: 10_000 }).toHaveLength(1)
+
+    const findErrorAfterMinute = async (spec: object) => {
+      let nowMs = 0
+      const findError = createSettingErrorFinder(createContext(), { nowMs: () => nowMs })
+      const pending = [
+        { id: 'dns/replicas', verdict: 'False', problem: problem('coredns-replicas-missing', {}) },
+      ]
+      const podFailures = [{ checkId: 'dns/replicas', pod: { spec } }]
+
+      await findError(pending, podFailures)
+      nowMs += 60_000
+      return findError(pending, podFailures)
+    }
+
+    expect(await findErrorAfterMinute({ nodeName: 'cp-1' })).toBeUndefined()
+    await follow((await findErrorAfterMinute({})).problem.diagnosis.hint)
     await expectHealthy()
   })
 

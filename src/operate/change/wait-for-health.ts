@@ -46,13 +46,18 @@ const listNeeds = (
   return [{ checkId, machines, count: machines.length }]
 }
 
-/** Returns a function that takes the pending checks, and finds the error that ends the wait. */
+/**
+ * Returns a function that takes the pending checks, and finds the error that ends the wait. It keeps
+ * `podFailures` up to date.
+ */
 const createErrorFinder = (
   ctx: StepContext,
-  onPodFailures: (failures: readonly StuckCheck[]) => void,
+  podFailures: StuckCheck[],
 ): ((pending: readonly CheckResult[]) => Promise<Error | undefined>) => {
   const findComponentError = createComponentErrorFinder(ctx)
-  const findStuckPods = createStuckCheckFinder(ctx, onPodFailures)
+  const findStuckPods = createStuckCheckFinder(ctx, (failures) => {
+    podFailures.splice(0, podFailures.length, ...failures)
+  })
   const findSettingError = createSettingErrorFinder(ctx)
   const findEditError = createEditErrorFinder(ctx)
 
@@ -65,7 +70,7 @@ const createErrorFinder = (
     )
     if (componentError) return componentError
 
-    const settingError = await findSettingError(pending)
+    const settingError = await findSettingError(pending, podFailures)
     if (settingError) return settingError
 
     const [stuck] = await findStuckPods(pending)
@@ -103,15 +108,13 @@ export const waitForHealth = async (
     options.onChange?.(result)
   }
 
-  let podFailures: readonly StuckCheck[] = []
+  const podFailures: StuckCheck[] = []
   const describeCause = ({ id }: CheckResult): string | undefined => {
     const cause = selectCause(podFailures.filter(({ checkId }) => checkId === id))
     return cause && describePodFailure(cause)
   }
 
-  const findError = createErrorFinder(ctx, (failures) => {
-    podFailures = failures
-  })
+  const findError = createErrorFinder(ctx, podFailures)
   const outcome = await unlessHopeless(
     { signal: ctx.signal, findError: () => findError([...pending.values()]) },
     (signal) =>

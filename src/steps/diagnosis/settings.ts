@@ -3,6 +3,7 @@
 
 import { realClock } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
+import type { StuckCheck } from '../../check/stuck-workloads.js'
 import { formatSshHint } from '../../machine/ssh-hint.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -69,7 +70,7 @@ export const diagnoseSettings = async (
   return diagnosis.catch(fallBackTo(undefined))
 }
 
-/** A pod that was already starting needs no permission any more, and is usually ready by then. */
+/** Long enough for an API server to learn of a permission, and for haproxy to see the result. */
 const confirmationMs = 20_000
 
 /**
@@ -79,17 +80,24 @@ const confirmationMs = 20_000
 export const createSettingErrorFinder = (
   ctx: Context,
   clock = realClock,
-): ((pending: readonly CheckResult[]) => Promise<ProblemError | undefined>) => {
+): ((
+  pending: readonly CheckResult[],
+  podFailures?: readonly StuckCheck[],
+) => Promise<ProblemError | undefined>) => {
   let explainedSinceMs = new Map<string, number>()
 
-  return async (pending) => {
+  return async (pending, podFailures = []) => {
     const previous = explainedSinceMs
     explainedSinceMs = new Map()
 
     for (const result of pending) {
       const { id, verdict, problem } = result
-      const diagnosis = verdict === 'False' && (await diagnoseSettings(ctx, result))
-      if (!diagnosis || !problem) continue
+      // A pod that has a node can become ready without the scheduler and the controllers.
+      const mayPass = podFailures.some(({ checkId, pod }) => checkId === id && pod?.spec?.nodeName)
+      if (verdict !== 'False' || !problem || mayPass) continue
+
+      const diagnosis = await diagnoseSettings(ctx, result)
+      if (!diagnosis) continue
 
       const sinceMs = previous.get(id) ?? clock.nowMs()
       if (clock.nowMs() - sinceMs >= confirmationMs) {
