@@ -42,7 +42,7 @@ const requireCommand = async (value: unknown, flag: string, command: string): Pr
   throw problemError('invalid-usage', {
     command,
     what: value === undefined ? `${flag} is missing` : `${flag} is not a valid command for sh`,
-    remedy: `for example: --power-off 'virsh destroy "$QUORATE_NODE"' --power-on 'virsh start "$QUORATE_NODE"'`,
+    remedy: `for example: --power-off 'virsh -c qemu:///system destroy "$QUORATE_NODE"' --power-on 'virsh -c qemu:///system start "$QUORATE_NODE"'`,
   })
 }
 
