@@ -12,7 +12,8 @@ import { nodeLocalPort } from '../../../render/endpoint.js'
 import { probeName, probeNamespace, probePort } from '../../../render/probe.js'
 import { scaleRate } from '../pace.js'
 import type { ProbeClass } from '../samples.js'
-import { buildDnsQuery, dnsSuccessPattern } from './dns-query.js'
+import { buildDnsQuery, dnsSuccessPattern, getReverseName } from './dns-query.js'
+import { findDnsService } from './dns-service.js'
 import type { NodeReachability } from './from-nodes.js'
 import {
   type AgentQuery,
@@ -41,14 +42,16 @@ const podProbeKeys: readonly ProbeKey[] = ['service', 'pods', 'pods6', 'dns']
 const getIntervalMs = (key: ProbeKey, pace: number): number =>
   Math.round(1000 / scaleRate(probes[key].hz, probes[key].minHz, pace))
 
-const readClusterIps = async (
+const readService = (
   client: KubernetesClient,
   namespace: string,
   name: string,
-): Promise<{ ipv4?: string | undefined; ipv6?: string | undefined }> => {
-  const service = await client.find<Service>(`/api/v1/namespaces/${namespace}/services/${name}`, {
-    deadlineMs: 3000,
-  })
+): Promise<Service | undefined> =>
+  client.find<Service>(`/api/v1/namespaces/${namespace}/services/${name}`, { deadlineMs: 3000 })
+
+const getClusterIps = (
+  service: Service | undefined,
+): { ipv4?: string | undefined; ipv6?: string | undefined } => {
   const addresses = service?.spec?.clusterIPs ?? [service?.spec?.clusterIP ?? '']
 
   return {
@@ -84,13 +87,13 @@ const buildPodQuery = (key: ProbeKey, pace: number, address: string): AgentQuery
   expect: '^HTTP/1.1 200 .*\\r\\n\\r\\n.',
 })
 
-const buildLookupQuery = (pace: number, address: string, dnsDomain: string): AgentQuery => ({
+const buildLookupQuery = (pace: number, address: string, send: Uint8Array): AgentQuery => ({
   key: 'dns',
   intervalMs: getIntervalMs('dns', pace),
   protocol: 'udp',
   address,
   port: 53,
-  send: buildDnsQuery(`kubernetes.default.svc.${dnsDomain}`),
+  send,
   expect: dnsSuccessPattern,
 })
 
@@ -104,23 +107,36 @@ const buildNodeQueries = ({ balancer, endpoint }: Cluster, pace: number): AgentQ
   return ipv6Address ? [buildApiQuery('endpoint6', pace, ipv6Address, endpoint.port)] : []
 }
 
-/** Looks up the API, probe and DNS Services, and builds requests for those that exist. */
+/**
+ * Looks up the API, probe and DNS Services, and builds requests for those that exist. If the DNS
+ * domain is unknown, the query asks for the name of the API's address, which every domain has.
+ */
 export const discoverServiceQueries = async (
   client: KubernetesClient,
-  dnsDomain: string,
+  dnsDomain: string | undefined,
   pace: number,
 ): Promise<AgentQuery[]> => {
-  const [api, probe, dns] = await Promise.all([
-    readClusterIps(client, 'default', 'kubernetes'),
-    readClusterIps(client, probeNamespace, probeName),
-    readClusterIps(client, 'kube-system', 'kube-dns'),
+  const [apiService, probeService, kubeDns] = await Promise.all([
+    readService(client, 'default', 'kubernetes'),
+    readService(client, probeNamespace, probeName),
+    readService(client, 'kube-system', 'kube-dns'),
   ])
+  const api = getClusterIps(apiService)
+  const probe = getClusterIps(probeService)
+  const dns = getClusterIps(kubeDns ?? (await findDnsService(client, api.ipv4)))
 
   const queries: AgentQuery[] = []
-  if (api.ipv4) queries.push(buildApiQuery('service', pace, api.ipv4, 443))
+  const apiAddress = api.ipv4 ?? api.ipv6
+  if (apiAddress) queries.push(buildApiQuery('service', pace, apiAddress, 443))
   if (probe.ipv4) queries.push(buildPodQuery('pods', pace, probe.ipv4))
   if (probe.ipv6) queries.push(buildPodQuery('pods6', pace, probe.ipv6))
-  if (dns.ipv4) queries.push(buildLookupQuery(pace, dns.ipv4, dnsDomain))
+
+  const dnsAddress = dns.ipv4 ?? dns.ipv6
+  const lookup =
+    dnsDomain === undefined && apiAddress
+      ? buildDnsQuery(getReverseName(apiAddress), 'PTR')
+      : buildDnsQuery(`kubernetes.default.svc.${dnsDomain ?? 'cluster.local'}`)
+  if (dnsAddress) queries.push(buildLookupQuery(pace, dnsAddress, lookup))
 
   return queries
 }
