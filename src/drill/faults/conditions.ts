@@ -78,7 +78,7 @@ export const withSeparateWorkers: Condition = {
 }
 
 export const withZones: Condition = {
-  isMet: (cluster) => new Set(cluster.machines.map((machine) => machine.zone)).size > 1,
+  isMet: (cluster) => new Set(cluster.machines.flatMap(({ zone }) => zone ?? [])).size > 1,
   unmetReason: 'the cluster has only one zone',
 }
 
