@@ -27,6 +27,8 @@ export interface ExpiringCredentials extends ApiCredentials {
 export interface Kubeconfig {
   /** The name of the cluster's entry. */
   clusterName: string
+  /** The name of the user's entry. */
+  userName: string
   origin: string
   /** `serverName` is empty if the certificate must contain the IP address. */
   server: { host: string; port: number; serverName: string; dial: Dial }
@@ -118,6 +120,7 @@ export const loadKubeconfig = async (path: string, contextName?: string): Promis
 
   return {
     clusterName: String(context.cluster),
+    userName: String(context.user),
     origin: url.origin,
     server: { ...address, serverName: isIP(serverName) ? '' : serverName, dial },
     usesProxy: proxy !== undefined,

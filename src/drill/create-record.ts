@@ -2,6 +2,7 @@ import { monotonicMs } from '../base/clock.js'
 import type { MachineSpec } from '../model/cluster.js'
 import type { DrillEnvironment } from './environment.js'
 import type { FaultSpec } from './faults/fault.js'
+import { explainUntestedEndpoint } from './faults/single-server.js'
 import type { FaultRecord, PlannedFault } from './record.js'
 
 const defaultRedundancyMs = 120_000
@@ -40,6 +41,7 @@ export const createFaultRecord = (
 ): FaultRecord => {
   const pendingProof = { proven: false, says: 'not reached' }
   const limitMs = spec.expects.redundancyMs ?? defaultRedundancyMs
+  const untestedEndpoint = explainUntestedEndpoint(environment.cluster, victims)
 
   return {
     v: 1,
@@ -54,6 +56,7 @@ export const createFaultRecord = (
     undoProof: pendingProof,
     ...buildExpectations(spec, victims),
     ...(environment.cluster.observed?.apiOnly ? { withoutEtcd: true } : {}),
+    ...(untestedEndpoint ? { untestedEndpoint } : {}),
     redundancy: { back: false, limitMs, claims: [] },
     owners: [],
     mayHold: [...environment.mayHold],

@@ -16,6 +16,7 @@ import type { ApplicationFacts } from './report/application-report.js'
 import type { FaultReport, Redundancy } from './report/drill-report.js'
 import { listLongerOutages } from './report/other-clients.js'
 import { getPrimaryProbe } from './report/verdict.js'
+import { restrictStep } from './restrict-step.js'
 import { FaultRun } from './run-fault.js'
 
 /** How long the checks may take to pass again after a fault. */
@@ -25,6 +26,8 @@ const defaultBaselineMs = 2000
 interface FaultsOptions extends DrillOptions {
   /** Ids of the checks that already failed when the drill was started with `force`. */
   accepted: ReadonlySet<string>
+  /** Called for a fault whose machines may no longer be lost. */
+  onLeftOut(planned: PlannedFault, because: string): void
 }
 
 interface FaultInput {
@@ -64,13 +67,22 @@ export const drillFaults = async (
   })
 
   let previousFault: PlannedFault | undefined
-  for (const step of plan.steps) {
-    const { planned } = step
+  for (const plannedStep of plan.steps) {
+    const { planned } = plannedStep
 
     // Something else may have failed since the last check. Then this fault could cost the quorum.
     const failure = previousFault && (await waitForRecovery(environment, previousFault, options))
     if (options.signal.aborted) return undefined
     if (failure) return failure.problem
+
+    const current = await environment.followNodes?.(options.emit)
+    const step = current
+      ? restrictStep(plannedStep, { planned: environment.cluster, current }, options.select)
+      : plannedStep
+    if (typeof step === 'string') {
+      options.onLeftOut(planned, step)
+      continue
+    }
 
     const applications = await waitForReadyApplications(recording, previousFault, options)
     if (options.signal.aborted) return undefined
@@ -80,7 +92,7 @@ export const drillFaults = async (
     const pacedStep = { ...step, spec: { ...step.spec, ...options.pace } }
     const input = { id: `${runId}-${planned.n}`, total: plan.steps.length, random, applications }
     const { record, fatalProblem } = await drillFault(
-      environment,
+      current ? { ...environment, cluster: current } : environment,
       recording,
       pacedStep,
       input,

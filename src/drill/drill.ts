@@ -113,6 +113,16 @@ const warnAboutLeftOutFaults = (plan: DrillPlan, initialPlan: DrillPlan, emit: E
   }
 }
 
+const withoutFault = (
+  head: DrillHead,
+  { n, id, title }: PlannedFault,
+  because: string,
+): DrillHead => ({
+  ...head,
+  planned: head.planned.filter((planned) => planned.n !== n),
+  leftOut: [...head.leftOut, { id, title, because }],
+})
+
 const getFinalState = (problem: Problem | undefined, signal: AbortSignal): DrillHead['state'] => {
   if (problem) return 'failed'
   return signal.aborted ? 'interrupted' : 'done'
@@ -153,6 +163,12 @@ export const runDrill = async (
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
   let problem: Problem | undefined
+
+  const onLeftOut = (planned: PlannedFault, because: string): void => {
+    head = withoutFault(head, planned, because)
+    emit({ type: 'note', level: 'warning', text: `left out: ${planned.title}: ${because}` })
+  }
+
   const stopReports = reportSamples(recording.measurement, emit)
 
   try {
@@ -170,7 +186,7 @@ export const runDrill = async (
     }
 
     await createRun(directory, head)
-    problem = await drillFaults(environment, recording, plan, { ...options, accepted })
+    problem = await drillFaults(environment, recording, plan, { ...options, accepted, onLeftOut })
   } finally {
     stopReports()
     await recording.measurement.stop()

@@ -1,5 +1,6 @@
 import type { CheckResult } from '../model/check.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { Emit } from '../model/event.js'
 import type { Timing } from '../model/timing.js'
 import type { ActiveFault, OpenOptions } from './faults/active-fault.js'
 import type { FaultSpec } from './faults/fault.js'
@@ -28,6 +29,10 @@ export interface DrillEnvironment {
   readHostsState?(): Promise<HostsState>
   /** Whether the operator turns the machines off and on. */
   hasPowerSwitch?: boolean
+  /** Only where others add and remove nodes: these must return from their fault, or be replaced. */
+  markLost?(machines: readonly string[]): void
+  /** There, between faults: adjusts the checks and the clients, and returns the present cluster. */
+  followNodes?(emit: Emit): Promise<Cluster>
   /** What the drill cannot test with its access to the cluster. */
   notApplicable?: Untestable[]
   /** Replaces the calculated limit for the outage of an application. */

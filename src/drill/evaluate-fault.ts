@@ -142,7 +142,8 @@ export const evaluateRecordedFault = async ({
 }
 
 /** What the drill could not see, so that the absence of a violation there means nothing. */
-const listBlindSpots = ({ mayHold, owners, unwatched, unread }: FaultRecord): Reason[] => {
+const listBlindSpots = (record: FaultRecord): Reason[] => {
+  const { mayHold, owners, unwatched, unread, untestedEndpoint } = record
   const reasons: Reason[] = []
   if (unwatched) {
     const says = `it is unknown whether ${joinWithAnd(unwatched)} held the virtual IP`
@@ -154,6 +155,11 @@ const listBlindSpots = ({ mayHold, owners, unwatched, unread }: FaultRecord): Re
   if (unread) {
     const says = `the written data could not be read from ${joinWithAnd(unread)}`
     reasons.push({ kind: 'safety-unknown', says })
+  }
+
+  if (untestedEndpoint) {
+    const says = `the endpoint was not tested: ${untestedEndpoint}`
+    reasons.push({ kind: 'endpoint-not-tested', says })
   }
 
   return reasons

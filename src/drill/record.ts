@@ -147,6 +147,8 @@ export interface FaultRecord {
   claimSeen?: { id: string; seen: boolean }
   /** The drill had no access to etcd, so the hashes of its members are not compared. */
   withoutEtcd?: true
+  /** Why this loss of a control plane did not test the failover of the endpoint. */
+  untestedEndpoint?: string
   redundancy: Redundancy
   /** Which machine held the virtual IP, and when. */
   owners: Interval[]

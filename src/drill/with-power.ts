@@ -28,6 +28,7 @@ export const withPower = (
     if (spec.mechanism.kind !== 'power') return environment.open(spec, victims, options)
 
     const names = victims.map(({ name }) => name)
+    environment.markLost?.(names)
     return new PowerFault(access, powerSwitch, names, options.signal)
   }
 

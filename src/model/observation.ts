@@ -89,4 +89,13 @@ export interface Observation {
    * not be used for predictions. Such a cluster is never stored.
    */
   apiOnly?: true
+  /** With `apiOnly`, if the API shows where etcd runs. Includes the members that are not Nodes. */
+  etcdMemberCount?: number
+  /** With `apiOnly`, if the server of the kubeconfig is neither a load balancer nor a virtual IP. */
+  singleServer?: SingleServer
+}
+
+export interface SingleServer {
+  /** Absent if it is unknown where a loopback address leads. */
+  machine?: string
 }

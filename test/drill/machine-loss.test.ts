@@ -51,6 +51,14 @@ describe('with only a kubeconfig', () => {
     expect(listLosses(apiOnly(nodes), { only, loseQuorum: true })).toContain('machine-power cp-1')
   })
 
+  it('loses the workers one by one if theirs is the only zone', () => {
+    expect(listLosses(apiOnly('cp-1 w-1@a w-2@a'))).toEqual([
+      'worker-power w-1 or w-2',
+      'machine-power w-1',
+      'machine-power w-2',
+    ])
+  })
+
   it('never takes the machine on which quorate runs, even if it leads', async () => {
     const cluster = apiOnly('cp-1@a cp-2@b cp-3@c w-1@a')
     const args = [cluster, { loseQuorum: true }, { localMachines: ['cp-1'] }]
@@ -94,6 +102,30 @@ describe('with SSH', () => {
     expect(listLosses(cluster, { only: ['worker-isolated', 'worker-power'] }, hostsState)).toEqual([
       'worker-isolated w-1 or w-2',
     ])
+  })
+
+  it('loses one of two control planes only if etcd runs elsewhere', () => {
+    const select = { only: ['machine-power'] }
+    const withRoles = (roles: Record<string, string[]>) => ({
+      ...cluster,
+      machines: cluster.machines.map((machine) => ({
+        ...machine,
+        roles: roles[machine.name] ?? machine.roles,
+      })),
+    })
+
+    const [member, server] = [['etcd'], ['control-plane']]
+    const separate = {
+      'cp-1': server,
+      'cp-2': server,
+      'cp-3': member,
+      'w-1': member,
+      'w-2': member,
+    }
+    expect(listLosses(withRoles(separate), select)).toContain('machine-power cp-1')
+    expect(listLosses(withRoles({ 'cp-3': ['worker'] }), select)).not.toContain(
+      'machine-power cp-1',
+    )
   })
 
   it('loses all control planes only by name and with --lose-quorum', () => {

@@ -1,11 +1,13 @@
+import { looksLikeLoopback } from '../../base/host.js'
 import { listVictimCandidates } from '../../drill/faults/host-safety.js'
 import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
+import { describeSingleServer } from '../../drill/faults/single-server.js'
 import type { DrillPlan } from '../../drill/plan-drill.js'
 import { formatMs } from '../../drill/report/format.js'
 import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
 import { getMaxHoldMs } from '../../drill/wait-for-outage-end.js'
-import type { Cluster } from '../../model/cluster.js'
+import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { DrillPreview } from '../../operate/commands/drill-request.js'
 import { formatTable } from '../output/table.js'
 import { renderFaultImpacts } from './fault-impacts.js'
@@ -54,7 +56,8 @@ const listTemporaryResources = (
   return resources
 }
 
-const renderPowerWarning = ({ machines, endpoint }: Cluster, steps: readonly Step[]): string[] => {
+const renderPowerWarning = (cluster: Cluster, steps: readonly Step[]): string[] => {
+  const { machines, endpoint } = cluster
   if (!steps.some(({ spec }) => spec.mechanism.kind === 'power')) return []
 
   const lines = [
@@ -63,8 +66,19 @@ const renderPowerWarning = ({ machines, endpoint }: Cluster, steps: readonly Ste
   ]
 
   const server = machines.find(({ name, address }) => [name, address].includes(endpoint.address))
-  if (server)
+  const singleServer = controlPlanes(cluster).length > 1 && describeSingleServer(cluster)
+  if (singleServer) {
+    lines.push(
+      `The endpoint is not tested: ${singleServer}. It fails with that machine, and the loss of another control plane cannot pass.`,
+      'Put the address that your clients use into a copy of the kubeconfig: kubectl --kubeconfig COPY config set-cluster NAME --server https://ADDRESS:PORT',
+    )
+  } else if (looksLikeLoopback(endpoint.address) && cluster.observed?.apiOnly) {
+    lines.push(
+      `The endpoint is ${endpoint.address}, on this computer. If your clients use another address, that one is not tested.`,
+    )
+  } else if (server) {
     lines.push(`The endpoint is the address of ${server.name}, so it fails with that machine.`)
+  }
 
   return [...lines, '']
 }

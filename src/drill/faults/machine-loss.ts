@@ -1,5 +1,6 @@
 // Decides which machines a drill may take away from a cluster with users.
 
+import { isLoopback, parseLenientUrl } from '../../doctor/formats/url.js'
 import {
   balancers,
   type Cluster,
@@ -44,19 +45,44 @@ export const listVictimSets = (
   return losesAll ? [names] : names.map((name) => [name])
 }
 
+/** Whether a control plane without the role `etcd` may still run a member. */
+const mayHideMembers = (cluster: Cluster): boolean => {
+  const { etcd, observed } = cluster
+  if (etcd.external) {
+    const hosts = etcd.external.endpoints.map((url) => parseLenientUrl(url)?.host ?? '')
+    return controlPlanes(cluster).some(({ address }) =>
+      hosts.some((host) => host === address || isLoopback(host)),
+    )
+  }
+  if (!observed || observed.etcdMemberCount !== undefined) return false
+
+  const members = etcdMachines(cluster)
+  return members.length === 0 || members.some(({ roles }) => roles.includes('control-plane'))
+}
+
+/** The names of the machines that run an etcd member, or may. */
+export const listPossibleMembers = (cluster: Cluster): string[] =>
+  [...etcdMachines(cluster), ...(mayHideMembers(cluster) ? controlPlanes(cluster) : [])].map(
+    ({ name }) => name,
+  )
+
 /** What the API would lack without these machines. */
 const findLostRedundancy = (victims: readonly string[], cluster: Cluster): string | undefined => {
-  const keepsFewer = (
-    machines: readonly MachineSpec[],
-    needed = quorumSize(machines.length),
-  ): boolean => {
-    const remaining = machines.filter(({ name }) => !victims.includes(name))
-    return machines.length > 0 && remaining.length < needed
-  }
+  const countLost = (machines: readonly MachineSpec[]): number =>
+    machines.filter(({ name }) => victims.includes(name)).length
+  const losesAll = (machines: readonly MachineSpec[]): boolean =>
+    machines.length > 0 && countLost(machines) === machines.length
+  const losesMajority = (machines: readonly MachineSpec[], total = machines.length): boolean =>
+    total > 0 && total - countLost(machines) < quorumSize(total)
 
-  if (keepsFewer(controlPlanes(cluster))) return 'no majority of the control planes'
-  if (keepsFewer(etcdMachines(cluster))) return 'no majority of the etcd members'
-  if (hasAnyVirtualIp(cluster) && keepsFewer(balancers(cluster), 1)) return 'no load balancer'
+  if (losesAll(controlPlanes(cluster))) return 'no control plane'
+  if (mayHideMembers(cluster) && losesMajority(controlPlanes(cluster))) {
+    return 'no majority of the control planes, which may run etcd,'
+  }
+  if (losesMajority(etcdMachines(cluster), cluster.observed?.etcdMemberCount)) {
+    return 'no majority of the etcd members'
+  }
+  if (hasAnyVirtualIp(cluster) && losesAll(balancers(cluster))) return 'no load balancer'
 
   return cluster.hosted && findLostRedundancy(victims, cluster.hosted.host)
 }

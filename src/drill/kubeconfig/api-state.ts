@@ -3,19 +3,28 @@
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import { getLeasesPath, type Lease, nodeLeasesPath } from '../../client/kubernetes-lease.js'
 import { hostnameLabel, type Node } from '../../client/kubernetes-node.js'
+import { isReady } from '../../client/kubernetes-object.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
-import { componentNames } from '../../impact/control-plane.js'
+import { type ComponentName, componentNames, getComponentName } from '../../impact/control-plane.js'
 import { toShortHostName } from '../../model/host-names.js'
 
 export interface ApiState {
   /** The time of the API server, because the clock of this computer may differ. */
   nowMs: number
+  /** Without those that are being removed. */
   nodes: Node[]
   nodeLeases: Lease[]
   systemLeases: Lease[]
   /** The pods of the control plane, if it runs in pods. */
   componentPods: Pod[]
 }
+
+/** Kubernetes itself takes a Node with this taint out of the load balancers of Services. */
+const removalTaintKey = 'ToBeDeletedByClusterAutoscaler'
+
+export const isBeingRemoved = ({ metadata, spec }: Node): boolean =>
+  metadata.deletionTimestamp !== undefined ||
+  spec?.taints?.some(({ key }) => key === removalTaintKey) === true
 
 /** Throws the errors of the client, also if the API server is not ready. */
 export const readApiState = async (client: KubernetesClient): Promise<ApiState> => {
@@ -38,12 +47,22 @@ export const readApiState = async (client: KubernetesClient): Promise<ApiState> 
 
   return {
     nowMs: Date.parse(headers.date ?? '') || Date.now(),
-    nodes: nodes.items,
+    nodes: nodes.items.filter((node) => !isBeingRemoved(node)),
     nodeLeases: nodeLeases.items,
     systemLeases: systemLeases.items,
     componentPods: pods.items,
   }
 }
+
+export const listReadyNames = ({ nodes }: ApiState): string[] =>
+  nodes.filter(isReady).map(({ metadata }) => metadata.name)
+
+export const findComponentPod = (
+  { componentPods }: ApiState,
+  node: string,
+  component: ComponentName,
+): Pod | undefined =>
+  componentPods.find((pod) => pod.spec?.nodeName === node && getComponentName(pod) === component)
 
 /** Since Kubernetes 1.26, each API server renews a Lease that names its host. */
 export const findApiServerLease = ({ systemLeases }: ApiState, node: string): Lease | undefined =>

@@ -1,11 +1,11 @@
 // Describes a cluster from its Nodes, so that the drill can treat it as an observed one.
 
 import { isIPv4 } from 'node:net'
+import { looksLikeLoopback } from '../../base/host.js'
 import { getNodeZone, type Node } from '../../client/kubernetes-node.js'
 import type { Kubeconfig } from '../../discover/load-kubeconfig.js'
 import { buildObservedCluster } from '../../discover/observed-cluster.js'
 import { controlPlaneKeys } from '../../doctor/live/topology.js'
-import { type ComponentName, getComponentName } from '../../impact/control-plane.js'
 import {
   type Cluster,
   controlPlanes,
@@ -13,21 +13,23 @@ import {
   type Role,
   roles,
 } from '../../model/cluster.js'
+import type { SingleServer } from '../../model/observation.js'
+import { describeSingleServer } from '../faults/single-server.js'
 import type { Untestable } from '../report/drill-report.js'
-import { type ApiState, findApiServerLease } from './api-state.js'
+import { type ApiState, findApiServerLease, findComponentPod } from './api-state.js'
+import { findEtcdMembers } from './etcd-members.js'
 
-const etcdRoleKey = 'node-role.kubernetes.io/etcd'
-
-const inferRoles = (state: ApiState, { metadata: { name, labels = {} }, spec }: Node): Role[] => {
-  const runs = (component: ComponentName): boolean =>
-    state.componentPods.some(
-      (pod) => pod.spec?.nodeName === name && getComponentName(pod) === component,
+const listControlPlanes = (state: ApiState): string[] =>
+  state.nodes
+    .filter(
+      ({ metadata: { name, labels = {} } }) =>
+        controlPlaneKeys.some((key) => key in labels) ||
+        findComponentPod(state, name, 'kube-apiserver') ||
+        findApiServerLease(state, name),
     )
+    .map(({ metadata }) => metadata.name)
 
-  const hasApiServer = runs('kube-apiserver') || findApiServerLease(state, name) !== undefined
-  const isControlPlane = hasApiServer || controlPlaneKeys.some((key) => key in labels)
-  const isMember = runs('etcd') || etcdRoleKey in labels
-
+const inferRoles = ({ spec }: Node, isControlPlane: boolean, isMember: boolean): Role[] => {
   // Kubernetes sets the taints with this prefix for a time, for example on a cordoned node.
   const repelsPods = spec?.taints?.some(
     ({ key, effect }) => effect !== 'PreferNoSchedule' && !key.startsWith('node.kubernetes.io/'),
@@ -43,7 +45,7 @@ const inferRoles = (state: ApiState, { metadata: { name, labels = {} }, spec }: 
   return roles.filter((role) => hasRole[role])
 }
 
-const toMachine = (state: ApiState, node: Node): MachineSpec => {
+const toMachine = (node: Node, nodeRoles: Role[]): MachineSpec => {
   const addresses = node.status?.addresses?.filter(({ type }) => type === 'InternalIP') ?? []
   const { address = '' } = addresses.find((entry) => isIPv4(entry.address)) ?? addresses[0] ?? {}
   const zone = getNodeZone(node)
@@ -51,9 +53,21 @@ const toMachine = (state: ApiState, node: Node): MachineSpec => {
   return {
     name: node.metadata.name,
     address,
-    roles: inferRoles(state, node),
+    roles: nodeRoles,
     ...(zone ? { zone } : {}),
   }
+}
+
+/** In the order of the Nodes. */
+export const listMachines = (state: ApiState): MachineSpec[] => {
+  const controlPlaneNames = listControlPlanes(state)
+  const members = findEtcdMembers(state, controlPlaneNames).nodes
+
+  return state.nodes.map((node) => {
+    const { name } = node.metadata
+    const nodeRoles = inferRoles(node, controlPlaneNames.includes(name), members.includes(name))
+    return toMachine(node, nodeRoles)
+  })
 }
 
 /** A name that can be typed and used in paths. In a cloud, the entry can be `arn:...:cluster/shop`. */
@@ -73,6 +87,7 @@ export const buildApiOnlyCluster = (
   kubeconfig: Pick<Kubeconfig, 'clusterName' | 'server'>,
   kubernetesVersion: string,
   state: ApiState,
+  singleServer?: SingleServer,
 ): Cluster => {
   const { host, port } = kubeconfig.server
   const defaults = buildObservedCluster(
@@ -80,7 +95,8 @@ export const buildApiOnlyCluster = (
     getKubeconfigClusterName(kubeconfig),
     [],
   )
-  const machines = state.nodes.map((node) => toMachine(state, node))
+  const machines = listMachines(state)
+  const etcdMemberCount = findEtcdMembers(state, listControlPlanes(state)).count
   const details = machines.map(({ name }) => [name, { noLogin: 'quorate has only a kubeconfig' }])
 
   return {
@@ -93,6 +109,8 @@ export const buildApiOnlyCluster = (
       machines: Object.fromEntries(details),
       findings: [],
       apiOnly: true,
+      ...(etcdMemberCount === undefined ? {} : { etcdMemberCount }),
+      ...(singleServer ? { singleServer } : {}),
     },
   }
 }
@@ -115,6 +133,18 @@ export const listUntestableParts = (cluster: Cluster, hasProbePods: boolean): Un
     },
     { what: `the loss of ${otherMachines}`, because: 'only Nodes are turned off' },
   ]
+
+  const { address } = cluster.endpoint
+  const singleServer = describeSingleServer(cluster)
+  if (singleServer && controlPlanes(cluster).length > 1) {
+    parts.push({ what: 'the failover of the endpoint', because: singleServer })
+  } else if (looksLikeLoopback(address)) {
+    parts.push({
+      what: 'any other endpoint',
+      because: `the server of the kubeconfig is ${address}`,
+    })
+  }
+
   if (hasProbePods) return parts
 
   return [

@@ -2,6 +2,7 @@
 
 import { suspendedMs } from '../../base/clock.js'
 import { describeError } from '../../base/describe-error.js'
+import { fallBackTo } from '../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import { isReady } from '../../client/kubernetes-object.js'
 import { getTiming } from '../../config/timing.js'
@@ -24,14 +25,17 @@ import type { Probe } from '../probes/application/probe.js'
 import type { KubeconfigAccess } from '../probes/measured-cluster.js'
 import { generateRunId, getDrillNamespace } from '../probes/start-clients.js'
 import { startMeasurement } from '../probes/start-measurement.js'
+import type { Untestable } from '../report/drill-report.js'
 import { pollChecks, toCheckResult } from '../simple-checks.js'
 import { type ApiState, readApiState } from './api-state.js'
 import { buildApiOnlyCluster, listUntestableParts } from './cluster.js'
-import { endpointCheck, evaluateApiHealth } from './health.js'
+import { findSingleServer } from './endpoint.js'
+import { endpointCheck } from './health.js'
 import { startMeasurementWithPods } from './measurement.js'
 import { acquireNamespace, permanentNamespace } from './namespace.js'
+import { NodeTracker } from './node-tracker.js'
 import { requirePermissions } from './permissions.js'
-import { defaultProbeImage, startProbePods } from './probe-pods.js'
+import { defaultProbeImage, type ProbePods, startProbePods } from './probe-pods.js'
 
 export interface ApiSession {
   kubeconfig: Kubeconfig
@@ -56,6 +60,9 @@ interface MeasurementSetup extends KubeconfigOptions {
   run: string
   namespace: string
   probeNodes: string[]
+  /** The measurement adds its probe pods, and what they cannot measure. */
+  probePods: ProbePods[]
+  notApplicable: Untestable[]
 }
 
 const checkIntervalMs = 1000
@@ -97,7 +104,11 @@ const createMeasure =
       usesProxy,
       login,
       namespace,
-      startProbePods: (name, queries) => startProbePods(`${run}-${name}`, queries, podOptions),
+      startProbePods: async (name, queries) => {
+        const pods = await startProbePods(`${run}-${name}`, queries, podOptions)
+        setup.probePods.push(pods)
+        return pods
+      },
     }
     const connections = {
       endpoint: client,
@@ -116,8 +127,9 @@ const createMeasure =
 
     const releaseNamespace = await acquireNamespace(access, namespace, sink.problem)
     try {
-      const start = probeImage ? startMeasurementWithPods : startMeasurement
-      const measurement = await start(access, run, sink, signal)
+      const measurement = probeImage
+        ? await startMeasurementWithPods(access, run, sink, signal, setup.notApplicable)
+        : await startMeasurement(access, run, sink, signal)
       return { ...measurement, stop: () => measurement.stop().finally(releaseNamespace) }
     } catch (error) {
       await releaseNamespace()
@@ -126,7 +138,7 @@ const createMeasure =
   }
 
 const createChecks = (
-  cluster: Cluster,
+  tracker: NodeTracker,
   client: KubernetesClient,
 ): Pick<DrillEnvironment, 'check' | 'waitForChecks' | 'isLoginRejected'> => {
   let lastError: unknown
@@ -135,7 +147,7 @@ const createChecks = (
     try {
       const state = await readApiState(client)
       lastError = undefined
-      return evaluateApiHealth(cluster, state)
+      return tracker.check(state)
     } catch (error) {
       lastError = error
       return [toCheckResult(endpointCheck, [describeError(error)])]
@@ -148,6 +160,29 @@ const createChecks = (
     isLoginRejected: () => lastError instanceof ApiError && lastError.status === 401,
   }
 }
+
+const createFollowNodes =
+  (
+    { kubeconfig, client }: ApiSession,
+    tracker: NodeTracker,
+    { cluster: { kubernetesVersion, observed }, probePods }: MeasurementSetup,
+  ): NonNullable<DrillEnvironment['followNodes']> =>
+  async (emit) => {
+    const state = await readApiState(client).catch(fallBackTo(tracker.lastState))
+    for (const text of tracker.advance(state)) emit({ type: 'note', level: 'info', text })
+
+    const cluster = buildApiOnlyCluster(
+      kubeconfig,
+      kubernetesVersion,
+      state,
+      observed?.singleServer,
+    )
+    const present = cluster.machines.map(({ name }) => name)
+    const candidates = selectProbeNodes(cluster, state)
+    await Promise.all(probePods.map((pods) => pods.replaceLost(present, candidates)))
+
+    return cluster
+  }
 
 /** Changes nothing. Throws drill-not-permitted, probe-invalid, and the errors of the client. */
 export const buildKubeconfigEnvironment = async (
@@ -162,7 +197,8 @@ export const buildKubeconfigEnvironment = async (
   )
 
   const state = await readApiState(client)
-  const cluster = buildApiOnlyCluster(kubeconfig, await client.version(), state)
+  const singleServer = await findSingleServer(kubeconfig, client, state.nodes)
+  const cluster = buildApiOnlyCluster(kubeconfig, await client.version(), state, singleServer)
   const localMachines = await findLocalMachines(
     cluster.machines.map((machine, i) => ({
       ...machine,
@@ -176,7 +212,17 @@ export const buildKubeconfigEnvironment = async (
 
   const run = generateRunId()
   const namespace = isPermanent ? permanentNamespace : getDrillNamespace(run)
-  const probeNodes = selectProbeNodes(cluster, state)
+  const tracker = new NodeTracker(state)
+  const setup: MeasurementSetup = {
+    cluster,
+    run,
+    namespace,
+    probes,
+    probeImage,
+    probeNodes: selectProbeNodes(cluster, state),
+    probePods: [],
+    notApplicable: listUntestableParts(cluster, probeImage !== undefined),
+  }
 
   return {
     cluster,
@@ -186,13 +232,15 @@ export const buildKubeconfigEnvironment = async (
     computer: await readComputerFacts(false),
     kernels: {},
     mayHold: [],
-    notApplicable: listUntestableParts(cluster, probeImage !== undefined),
+    notApplicable: setup.notApplicable,
     applicationLimitMs: options.maxApplicationOutageMs ?? defaultApplicationLimitMs,
     readHostsState: async () => ({ localMachines }),
     suspendedMs,
     ...createLimits(cluster, options),
-    ...createChecks(cluster, client),
-    measure: createMeasure(session, { cluster, run, namespace, probes, probeImage, probeNodes }),
+    ...createChecks(tracker, client),
+    markLost: (machines) => tracker.markLost(machines),
+    followNodes: createFollowNodes(session, tracker, setup),
+    measure: createMeasure(session, setup),
     open: (spec, victims, faultOptions) =>
       openFault(spec, victims, { cluster, fleet, ...faultOptions }),
     finalSources: (prefix) => [createApiServerSource('endpoint', client, namespace, prefix)],

@@ -5,11 +5,16 @@ import { getNodeRenewIntervalMs, type Lease } from '../../client/kubernetes-leas
 import { isReady } from '../../client/kubernetes-object.js'
 import { podName } from '../../client/kubernetes-pod.js'
 import type { CheckResult } from '../../model/check.js'
-import type { Cluster } from '../../model/cluster.js'
+import type { MachineSpec } from '../../model/cluster.js'
 import { leaseNames } from '../probes/samplers/leases.js'
 import { plural } from '../report/format.js'
 import { toCheckResult } from '../simple-checks.js'
 import { type ApiState, findApiServerLease } from './api-state.js'
+
+/** The Nodes that have to be there. */
+interface ExpectedNodes {
+  machines: readonly Pick<MachineSpec, 'name' | 'roles'>[]
+}
 
 /** Allows for a late renewal, and for clocks that differ. */
 const leaseMarginMs = 8000
@@ -36,7 +41,7 @@ const listLeaseFailures = (
 /** A Node stays Ready for almost a minute after a failure, so its Lease counts too. */
 const listNodeFailures = ({ nodes, nodeLeases, nowMs }: ApiState, name: string): string[] => {
   const node = nodes.find(({ metadata }) => metadata.name === name)
-  if (!node) return [`Node ${name} is gone`]
+  if (!node) return [`Node ${name} is gone, and no node has replaced it`]
   if (!isReady(node)) return [`${name} is not ready`]
 
   const lease = nodeLeases.find(({ metadata }) => metadata.name === name)
@@ -59,7 +64,7 @@ const listControlPlaneFailures = (state: ApiState, name: string): string[] => [
     .map((pod) => `pod ${podName(pod)} is not ready`),
 ]
 
-const checkControlPlanes = ({ machines }: Cluster, state: ApiState): CheckResult[] => {
+const checkControlPlanes = ({ machines }: ExpectedNodes, state: ApiState): CheckResult[] => {
   const names = machines
     .filter(({ roles }) => roles.some((role) => role !== 'worker'))
     .map(({ name }) => name)
@@ -92,8 +97,8 @@ const checkLeaders = ({ systemLeases, nowMs }: ApiState): CheckResult[] =>
     return toCheckResult(check, listLeaseFailures(name, lease, durationMs, nowMs))
   })
 
-export const evaluateApiHealth = (cluster: Cluster, state: ApiState): CheckResult[] => {
-  const { machines } = cluster
+export const evaluateApiHealth = (expected: ExpectedNodes, state: ApiState): CheckResult[] => {
+  const { machines } = expected
   const nodesCheck = {
     id: 'nodes/ready',
     claim: 'every node is ready',
@@ -102,7 +107,7 @@ export const evaluateApiHealth = (cluster: Cluster, state: ApiState): CheckResul
 
   return [
     toCheckResult(endpointCheck, []),
-    ...checkControlPlanes(cluster, state),
+    ...checkControlPlanes(expected, state),
     ...checkLeaders(state),
     toCheckResult(
       nodesCheck,

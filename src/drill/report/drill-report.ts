@@ -261,6 +261,8 @@ export const reasonKinds = [
   'virtual-ip-kept',
   /** The virtual IP moved or vanished although it had to stay. */
   'virtual-ip-left',
+  /** The drill reached one API server directly, and lost another. */
+  'endpoint-not-tested',
   'redundancy-not-back',
   /** A deliberate outage was not measured. */
   'control-missed',

@@ -17,6 +17,7 @@ const minSamples = 10
 
 /** Reasons that leave a fault not evaluated. Any other reason fails it. */
 const inconclusiveKinds: readonly ReasonKind[] = [
+  'endpoint-not-tested',
   'fault-not-effective',
   'not-run',
   'safety-unknown',

@@ -6,11 +6,15 @@ export const drillAccessCodes = {
     title: 'Machine still off',
     message: 'a drill has turned off {machines}, and has not seen it running again: {reason}',
     remedy: 'turn on {machines}, or run quorate heal with a --power-on command that works',
-    explain: `No timer restores the power of a machine. quorate runs the command of --power-on up to
-three times, and waits 15 minutes for the boot. If the machine is on, look at its console.
+    explain: `No timer restores the power of a machine. quorate tries a failing command of --power-on
+three times. After one that succeeds, it waits 15 minutes for the boot, and repeats the command
+meanwhile. If the machine is on, look at its console.
 
-quorate heal names the machine until it runs again. If you have removed it for good, delete its file
-below powered-off/ in the state directory.`,
+With a kubeconfig, a new Node with the same roles can replace one that was deleted. quorate waits
+five minutes for it to appear.
+
+quorate heal names the machine until it runs again or is replaced. If you have removed it for good,
+delete its file below powered-off/ in the state directory.`,
     exit: 1,
   },
   'Q6021 power-loss-not-confirmed': {

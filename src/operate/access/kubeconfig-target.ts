@@ -1,8 +1,8 @@
 // A cluster that quorate knows only from the user's kubeconfig.
 
-import { sha256 } from '../../base/sha256.js'
 import { fallBackTo } from '../../base/trace.js'
 import { KubernetesClient } from '../../client/kubernetes.js'
+import { getNamespacePath } from '../../client/kubernetes-object.js'
 import {
   type Kubeconfig,
   loadKubeconfig,
@@ -13,13 +13,14 @@ import { getKubeconfigClusterName } from '../../drill/kubeconfig/cluster.js'
 import type { ApiSession } from '../../drill/kubeconfig/environment.js'
 import type { ClusterToLock } from '../change/locks.js'
 import type { CommandOptions } from '../options.js'
+import { findKubeconfigState, type KubeconfigState } from '../state/kubeconfig-state.js'
 
 export interface KubeconfigSource {
   path: string
   context?: string | undefined
 }
 
-export interface KubeconfigTarget extends Required<ClusterToLock> {
+export interface KubeconfigTarget extends Required<ClusterToLock>, KubeconfigState {
   /** Logs in, unless an earlier call has. Throws kubeconfig-not-usable. */
   getSession(): Promise<ApiSession>
 }
@@ -49,7 +50,13 @@ const openApiSession = async (
   return { kubeconfig, login, client }
 }
 
-/** Needs neither the API nor a login until `work` asks for the session. */
+/** Undefined if the API or the login fails. A later request reports why. */
+const readClusterUid = (session: Promise<ApiSession>): Promise<string | undefined> =>
+  session
+    .then(({ client }) => client.get(getNamespacePath('kube-system')))
+    .then(({ metadata }) => metadata.uid, fallBackTo(undefined))
+
+/** Runs `work` even if the API or the login fails. */
 export const withKubeconfigTarget = async <T>(
   { path, context }: KubeconfigSource,
   options: CommandOptions,
@@ -57,24 +64,26 @@ export const withKubeconfigTarget = async <T>(
 ): Promise<T> => {
   const throwNotUsable = rejectKubeconfig(path, options.signal)
   const kubeconfig = await loadKubeconfig(path, context).catch(throwNotUsable)
-
-  // Many clusters are called `kubernetes` or `default`, and one can have several servers.
-  const stateName = `kubeconfig.${sha256(kubeconfig.ca?.trim() ?? kubeconfig.origin).slice(0, 12)}`
   let session: Promise<ApiSession> | undefined
 
+  const getSession = (): Promise<ApiSession> => {
+    session ??= openApiSession(kubeconfig, options).catch((error: unknown) => {
+      // The identity provider may run on a machine that is about to be turned on.
+      session = undefined
+      return throwNotUsable(error)
+    })
+    return session
+  }
+
   try {
+    const uid = await readClusterUid(getSession())
+    options.signal.throwIfAborted()
+
     return await work({
       cluster: { name: getKubeconfigClusterName(kubeconfig) },
       state: { providerName: 'hosts' },
-      stateName,
-      getSession: () => {
-        session ??= openApiSession(kubeconfig, options).catch((error: unknown) => {
-          // The identity provider may run on a machine that is about to be turned on.
-          session = undefined
-          return throwNotUsable(error)
-        })
-        return session
-      },
+      ...(await findKubeconfigState(kubeconfig, uid)),
+      getSession,
     })
   } finally {
     // If the login failed, the caller of `getSession` has already received the error.

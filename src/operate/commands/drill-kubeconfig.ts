@@ -1,14 +1,14 @@
 // `drill` and `heal` for any cluster, with only a kubeconfig and the operator's power switch.
 
 import { describeError } from '../../base/describe-error.js'
-import { ApiError } from '../../client/kubernetes.js'
+import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import { TransportError } from '../../client/transport.js'
 import { rejectKubeconfig } from '../../discover/load-kubeconfig.js'
 import { requireReadyForDrill } from '../../drill/drill.js'
 import { predictFaultImpacts } from '../../drill/fault-impacts.js'
 import { createLeaseHeartbeats } from '../../drill/faults/power/heartbeat.js'
-import { listPowerRecords } from '../../drill/faults/power/power-records.js'
 import {
+  listRecordedMachines,
   type PowerAccess,
   restoreRecordedMachines,
 } from '../../drill/faults/power/restore-power.js'
@@ -19,6 +19,7 @@ import {
   type KubeconfigEnvironment,
 } from '../../drill/kubeconfig/environment.js'
 import { removeOrphanedObjects, requireNoOtherDrill } from '../../drill/kubeconfig/namespace.js'
+import { createReplacementSource } from '../../drill/kubeconfig/replacements.js'
 import { planDrill } from '../../drill/plan-drill.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
 import { withPower } from '../../drill/with-power.js'
@@ -85,12 +86,22 @@ const withTarget = async <T>(
 const getPower = (
   target: KubeconfigTarget,
   { powerSwitch, emit }: PowerOptions & CommandOptions,
-): PowerAccess => ({
-  powerSwitch,
-  heartbeats: createLeaseHeartbeats(async () => (await target.getSession()).client),
-  recordsDir: getPoweredOffDir(target.stateName),
-  emit,
-})
+): PowerAccess => {
+  const getClient = async (): Promise<KubernetesClient> => (await target.getSession()).client
+
+  return {
+    powerSwitch,
+    heartbeats: createLeaseHeartbeats(getClient),
+    replacements: createReplacementSource(getClient),
+    recordsDir: getPoweredOffDir(target.stateName),
+    otherRecordsDirs: target.otherStateNames.map(getPoweredOffDir),
+    emit,
+  }
+}
+
+/** Throws cluster-locked, for example while an earlier release drills the cluster. */
+const requireOtherNamesUnlocked = (target: KubeconfigTarget): Promise<void> =>
+  requireLocallyUnlocked(target.otherStateNames.map((stateName) => ({ ...target, stateName })))
 
 const openEnvironment = async (
   source: KubeconfigSource,
@@ -107,7 +118,7 @@ const openEnvironment = async (
   } catch (error) {
     if (!(error instanceof ApiError || error instanceof TransportError)) throw error
 
-    const records = await listPowerRecords(power.recordsDir)
+    const records = await listRecordedMachines(power)
     if (records.length === 0) return rejectKubeconfig(source.path, request.signal)(error)
 
     const machines = records.map(({ machine }) => machine).join(', ')
@@ -147,6 +158,7 @@ export const drillKubeconfig = (
     ]
     const preparedRun = await prepareRun(request, getDrillsDir(target.stateName, 'hosts'), flags)
     const environment = await openEnvironment(source, target, request)
+    await requireOtherNamesUnlocked(target)
 
     if (dryRun) {
       await requireLocallyUnlocked([target])
@@ -156,7 +168,10 @@ export const drillKubeconfig = (
       throw new DryRun(planListedSteps(target.cluster.name, 'quorate drill', []))
     }
 
-    const record = (): Promise<Drilled> => preparedRun.record(environment, signal)
+    const record = async (): Promise<Drilled> => {
+      await target.remember()
+      return preparedRun.record(environment, signal)
+    }
     const lockTarget = { ...target, cluster: environment.cluster }
     const lockOptions = { ...request, allowsObserved: true }
     const result = await withLocalLocks('drill', [lockTarget], lockOptions, record, getDrillOutcome)
@@ -192,8 +207,10 @@ export const healKubeconfig = (
   options: ChangeOptions & PowerOptions,
 ): Promise<{ cluster: KubeconfigTarget['cluster']; healed: UndoneFault[] }> =>
   withTarget(source, options, async (target) => {
+    await requireOtherNamesUnlocked(target)
+
     const power = getPower(target, options)
-    const healed = await runHeal([target], power.recordsDir, options, async () => [
+    const healed = await runHeal([target], power, options, async () => [
       ...(await restoreRecordedMachines(power)),
       ...(await removeObjects(target, options)),
     ])

@@ -1,7 +1,10 @@
 import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
-import { listPowerRecords } from '../../drill/faults/power/power-records.js'
-import { restoreRecordedMachines } from '../../drill/faults/power/restore-power.js'
+import {
+  listRecordedMachines,
+  type PowerAccess,
+  restoreRecordedMachines,
+} from '../../drill/faults/power/restore-power.js'
 import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open-faults.js'
 import { removeOrphanedNamespaces } from '../../drill/probes/namespace.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -63,7 +66,7 @@ const removeHostLock = async (target: Target, options: CommandOptions): Promise<
 /** Runs `cleanUp` under the local locks, or throws its plan for a dry run. */
 export const runHeal = async (
   clusters: readonly [ClusterToLock, ...ClusterToLock[]],
-  powerRecordsDir: string | undefined,
+  power: PowerAccess | undefined,
   options: ChangeOptions,
   cleanUp: () => Promise<UndoneFault[]>,
 ): Promise<UndoneFault[]> => {
@@ -77,7 +80,7 @@ export const runHeal = async (
 
   await requireLocallyUnlocked(clusters)
 
-  const records = powerRecordsDir ? await listPowerRecords(powerRecordsDir) : []
+  const records = power ? await listRecordedMachines(power) : []
   const powerSteps = records.map(({ machine }) => ({
     id: `heal/power/${machine}`,
     title: `${machine} is turned on again`,
@@ -108,7 +111,7 @@ export const heal = async (
     ...(await undoOpenFaults(scope)),
   ]
 
-  const healed = await runHeal(includeHostCluster(target), power?.recordsDir, options, async () => {
+  const healed = await runHeal(includeHostCluster(target), power, options, async () => {
     const revertedFaults = await revertFaults().finally(() => scope.fleet.close())
     await removeNamespaces(target, options)
     if (target.cluster.observed) await removeHostLock(target, options)

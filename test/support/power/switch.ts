@@ -7,7 +7,11 @@ import { powerOn } from '../../../src/lab/power-on.js'
 export const password = 'sw1tch-pa55word'
 
 /** The hypervisor of a lab's machines, with the two commands that its owner would use. */
-export const servePowerSwitch = (lab: Lab, directory: string) => {
+export const servePowerSwitch = (
+  lab: Lab,
+  directory: string,
+  beforePowerOn = async (_machine: string) => {},
+) => {
   const socket = join(directory, 'power.sock')
   const calls: string[] = []
 
@@ -15,7 +19,10 @@ export const servePowerSwitch = (lab: Lab, directory: string) => {
     const [, action, machine] = url.split('/')
     calls.push(`${action} ${machine}`)
 
-    const work = action === 'off' ? lab.powerOff(machine) : powerOn(lab, machine)
+    const work =
+      action === 'off'
+        ? lab.powerOff(machine)
+        : beforePowerOn(machine).then(() => powerOn(lab, machine))
     work.then(
       () => response.end(),
       (error) => response.writeHead(500).end(String(error)),

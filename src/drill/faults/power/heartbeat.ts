@@ -13,11 +13,14 @@ import {
 import type { Node } from '../../../client/kubernetes-node.js'
 import { readBootId } from '../../../machine/boot-id.js'
 import type { Fleet } from '../../../machine/fleet.js'
+import type { PowerRecord } from './power-records.js'
 
 export interface Heartbeat {
   /** Keeps changing while the machine runs. */
   id: string
   bootId: string
+  /** Of the Node, if the heartbeat is its Lease. */
+  uid?: string | undefined
   /** The longest time for which `id` stays the same on a running machine. */
   timeoutMs: number
 }
@@ -59,7 +62,7 @@ export const createLeaseHeartbeats = (
     const id = lease.spec?.renewTime
     const bootId = node.status?.nodeInfo?.bootID
     const timeoutMs = getNodeRenewIntervalMs(lease) + leaseMarginMs
-    return id && bootId ? { id, bootId, timeoutMs } : undefined
+    return id && bootId ? { id, bootId, uid: node.metadata.uid, timeoutMs } : undefined
   },
 })
 
@@ -75,8 +78,7 @@ export class HeartbeatWatch {
 
   constructor(
     private readonly source: HeartbeatSource,
-    private readonly machine: string,
-    private readonly previousBootId: string | undefined,
+    private readonly record: PowerRecord,
   ) {}
 
   get timeoutMs(): number {
@@ -88,8 +90,8 @@ export class HeartbeatWatch {
     const nowMs = monotonicMs()
     if (nowMs - this.#authorizedMs > 2 * this.timeoutMs) return 'unauthorized'
 
-    if (heartbeat && this.previousBootId && heartbeat.bootId !== this.previousBootId)
-      return 'rebooted'
+    const { bootId } = this.record
+    if (heartbeat && bootId && heartbeat.bootId !== bootId) return 'rebooted'
     if (heartbeat) this.#record(heartbeat, nowMs)
     if (nowMs - this.lastBeatMs > this.timeoutMs) return 'stopped'
 
@@ -116,14 +118,21 @@ export class HeartbeatWatch {
   async #read(): Promise<Heartbeat | undefined> {
     let heartbeat: Heartbeat | undefined
     try {
-      heartbeat = await this.source.read(this.machine)
+      heartbeat = await this.source.read(this.record.machine)
     } catch (error) {
       discardError(error)
       if (error instanceof ApiError && error.status === 401) return undefined
     }
 
     this.#authorizedMs = monotonicMs()
-    return heartbeat
+    return heartbeat && this.#isOfReplacement(heartbeat) ? undefined : heartbeat
+  }
+
+  /** A cloud can give the name to a new machine. The same boot ID shows that it has not. */
+  #isOfReplacement({ uid, bootId }: Heartbeat): boolean {
+    const { machine, nodes } = this.record
+    const node = nodes?.lost.find(({ name }) => name === machine)
+    return node !== undefined && uid !== node.uid && bootId !== this.record.bootId
   }
 
   #record(heartbeat: Heartbeat, nowMs: number): void {

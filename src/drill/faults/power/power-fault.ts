@@ -12,8 +12,8 @@ type MachineProof = TimedProof & { name: string }
 
 /**
  * A power loss through the operator's switch. It counts only if the heartbeats of each machine
- * stop, and the machine returns with a new boot ID after it was turned on, and not before.
- * Otherwise the switch cannot be trusted, and `fatalProblem` stops the drill.
+ * stop, and the machine is replaced, or returns with a new boot ID after it was turned on, and not
+ * before. Otherwise the switch cannot be trusted, and `fatalProblem` stops the drill.
  */
 export class PowerFault implements ActiveFault {
   #records: PowerRecord[] = []
@@ -45,10 +45,12 @@ export class PowerFault implements ActiveFault {
   }
 
   async prepare(): Promise<void> {
+    const nodes = await this.access.replacements?.readNodes(this.machines)
+
     const readRecord = async (machine: string): Promise<PowerRecord> => {
       const heartbeat = await this.access.heartbeats.read(machine)
       if (!heartbeat) throw new Error(`the boot ID of ${machine} cannot be read`)
-      return { machine, bootId: heartbeat.bootId }
+      return { machine, bootId: heartbeat.bootId, nodes }
     }
 
     this.#records = await Promise.all(this.machines.map(readRecord))
@@ -93,10 +95,11 @@ export class PowerFault implements ActiveFault {
     }
   }
 
-  async #awaitStop({ machine, bootId }: PowerRecord): Promise<MachineProof> {
+  async #awaitStop(record: PowerRecord): Promise<MachineProof> {
+    const { machine } = record
     const { heartbeats } = this.access
     const { offWithinMs } = this.powerSwitch
-    const watch = new HeartbeatWatch(heartbeats, machine, bootId)
+    const watch = new HeartbeatWatch(heartbeats, record)
     const state = await watch.waitFor(['stopped', 'rebooted'], {
       waitsFor: `the heartbeats of ${machine} to stop`,
       withinMs: offWithinMs,
@@ -126,21 +129,22 @@ export class PowerFault implements ActiveFault {
     }
   }
 
-  /** Returns the evidence that the machine is running. */
+  /** Returns the evidence that the machine is running, or was replaced. */
   async #turnOn(record: PowerRecord): Promise<string> {
     const { heartbeats, recordsDir } = this.access
-    const { machine, bootId } = record
+    const { machine } = record
     if (!this.#wasInjected) {
       await removePowerRecord(recordsDir, machine)
       return 'it was not turned off'
     }
 
-    const watch = new HeartbeatWatch(heartbeats, machine, bootId)
+    const watch = new HeartbeatWatch(heartbeats, record)
     if (!this.signal.aborted && (await watch.poll()) === 'rebooted') {
       this.#markUnproven(machine, 'it started again by itself')
     }
 
     const state = await restorePower(this.access, this.powerSwitch, record)
+    if (typeof state === 'object') return `a new Node, ${state.replacedBy}, has replaced it`
     if (state === 'rebooted') return 'it is running, with a new boot ID'
 
     this.#markUnproven(machine, 'its boot ID has not changed')

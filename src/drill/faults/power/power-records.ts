@@ -5,31 +5,52 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { replaceFile } from '../../../base/atomic-file.js'
 import { discardError } from '../../../base/trace.js'
+import type { Role } from '../../../model/cluster.js'
+
+export interface NodeIdentity {
+  name: string
+  uid: string
+  roles: Role[]
+}
+
+/** What it takes to recognize the replacement of a Node. */
+export interface NodesBeforeLoss {
+  /** The Nodes that were turned off together. */
+  lost: NodeIdentity[]
+  /** Of all Nodes. */
+  uids: string[]
+}
 
 export interface PowerRecord {
   machine: string
   /** From before the power loss. Absent if the file is damaged. */
   bootId?: string | undefined
+  /** Absent with SSH, and in the records of earlier releases. */
+  nodes?: NodesBeforeLoss | undefined
 }
 
-const getPath = (directory: string, machine: string): string =>
+export const getPowerRecordPath = (directory: string, machine: string): string =>
   join(directory, `${encodeURIComponent(machine)}.json`)
 
 export const writePowerRecord = async (
   directory: string,
-  { machine, bootId }: PowerRecord,
+  { machine, ...fields }: PowerRecord,
 ): Promise<void> => {
   await mkdir(directory, { recursive: true, mode: 0o700 })
-  await replaceFile(getPath(directory, machine), `${JSON.stringify({ v: 1, bootId })}\n`)
+  await replaceFile(
+    getPowerRecordPath(directory, machine),
+    `${JSON.stringify({ v: 1, ...fields })}\n`,
+  )
 }
 
 export const removePowerRecord = (directory: string, machine: string): Promise<void> =>
-  rm(getPath(directory, machine), { force: true })
+  rm(getPowerRecordPath(directory, machine), { force: true })
 
 const readPowerRecord = async (path: string): Promise<PowerRecord> => {
   const machine = decodeURIComponent(basename(path, '.json'))
   try {
-    return { machine, bootId: JSON.parse(await readFile(path, 'utf8')).bootId }
+    const { bootId, nodes } = JSON.parse(await readFile(path, 'utf8'))
+    return { machine, bootId, nodes }
   } catch (error) {
     discardError(error)
     return { machine }

@@ -115,6 +115,23 @@ describe.concurrent('a power fault', () => {
     expect(notes).toEqual(['w-1 may still be off: the command of --power-on exited with status 1'])
   })
 
+  it('repeats a --power-on that succeeds without an effect', async () => {
+    const actions = [ignore, boot]
+    const { run, calls } = setUp({ on: (machine) => actions.shift()(machine) })
+
+    expect(await run()).toBeUndefined()
+    expect(calls).toEqual(['off', 'on', 'on'])
+  }, 30_000)
+
+  it('waits for a slow boot, during which a repeated --power-on fails', async () => {
+    const actions = [ignore, (machine) => fail(setTimeout(boot, 2 * timeoutMs, machine))]
+    const { run, calls, notes } = setUp({ on: (machine) => actions.shift()(machine) })
+
+    expect(await run()).toBeUndefined()
+    expect(calls).toEqual(['off', 'on', 'on'])
+    expect(notes).toEqual([])
+  }, 30_000)
+
   it('names the machine that stays off, and keeps its record', async () => {
     const { run, calls, listRecords } = setUp({ on: fail })
 
