@@ -169,8 +169,10 @@ export const buildOutageRow = (
       (sum, run) => sum + (findWorstResult(run, 'new connection, one retry')?.failed ?? 0),
       0,
     ),
-    untilRevert: validRuns.filter((run) =>
-      run.reasons.some(({ kind }) => kind === 'service-never-returned'),
+    untilRevert: validRuns.filter(({ reasons, predicted: { probe: main } }) =>
+      reasons.some(
+        ({ kind, client = main }) => kind === 'service-never-returned' && client === main,
+      ),
     ).length,
     resolutionMs: Math.max(...results.map((result) => result.uncertaintyMs)),
     verdicts,

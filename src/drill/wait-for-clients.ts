@@ -50,6 +50,18 @@ const isFailingOver = (series: readonly Series[], limitMs: number, nowMs: number
   })
 }
 
+/** Whether the main client is so far over its limit that the others cannot change the verdict. */
+const hasMainClientFailed = (record: FaultRecord, allSeries: readonly Series[]): boolean => {
+  const { probe, outages = 1 } = record.planned.predicted
+  const limitMs = record.limits?.[probe]?.ms ?? null
+  if (limitMs === null || outages > 1) return false
+
+  return selectClientSeries(record, probe, allSeries).some(({ samples }) => {
+    const times = samples.filter(isFailure).map(({ atMs }) => atMs)
+    return (times.at(-1) ?? 0) - (times[0] ?? 0) > limitMs + maxResultDelayMs
+  })
+}
+
 /** Keeps a fault active until each client has recovered, or has exceeded its limit. */
 export const waitForClientFailover = (
   measurement: Measurement,
@@ -60,6 +72,8 @@ export const waitForClientFailover = (
   const isAnyFailingOver = (): boolean => {
     const nowMs = monotonicMs()
     const allSeries = measurement.series(record.moments.brokenMs ?? nowMs, nowMs)
+
+    if (hasMainClientFailed(record, allSeries)) return false
 
     return listOtherLimits(record).some(([client, limitMs]) =>
       isFailingOver(selectClientSeries(record, client, allSeries), limitMs, nowMs),

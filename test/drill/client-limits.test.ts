@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { clientLimitTable } from '../../src/drill/client-limits.js'
 import { faultTable } from '../../src/drill/faults/table.js'
 import { createLimits } from '../../src/drill/outage-limits.js'
+import { nameRequests } from '../../src/drill/report/client-names.js'
 import { example } from './faults/support/examples.js'
 import { clusters, getFault, getMachines } from './support/cluster-kinds.js'
 
@@ -54,6 +55,13 @@ it.each([
   ['kubeconfig', 'worker-power', 'w-1', 'DNS', 60_000],
 ])('%s: %s of %s limits %s to %s ms', (kind, id, victim, client, ms) => {
   expect(getLimits(clusters[kind], id, victim)[client].ms).toBe(ms)
+})
+
+it('has only clients whose requests the reports can name', () => {
+  for (const [client, rules] of Object.entries(clientLimitTable)) {
+    const hasLimit = Object.values(rules).some((rule) => !rule.none)
+    if (hasLimit) expect(nameRequests(client).one).not.toContain('"')
+  }
 })
 
 it('allows for a new leader of the controllers if DNS loses a control plane', () => {

@@ -4,7 +4,11 @@ import { waitForClientFailover, waitForClientRecovery } from '../../src/drill/wa
 import { neverMs } from '../support/never.js'
 
 /** Whether `wait` looks a second time, 20 s after the injection. `fails` gets a request's age. */
-const keepsWaiting = async (wait, fails, { probe = 'DNS', ms = 60_000, server = 'w-2' } = {}) => {
+const keepsWaiting = async (
+  wait,
+  fails,
+  { probe = 'DNS', ms = 60_000, server = 'w-2', isApiDown = false } = {},
+) => {
   const nowMs = monotonicMs()
   const samples = Array.from({ length: 40 }, (_, i) => {
     const ageMs = 20_000 - i * 500
@@ -15,13 +19,14 @@ const keepsWaiting = async (wait, fails, { probe = 'DNS', ms = 60_000, server = 
   let looks = 0
   const series = () => {
     if (++looks > 1) controller.abort()
-    return [{ probe, server, intervalMs: 500, ownDelayMs: 0, samples }]
+    const client = { probe, server, intervalMs: 500, ownDelayMs: 0, samples }
+    return isApiDown ? [client, { ...client, probe: 'new connection' }] : [client]
   }
 
   const record = {
     planned: { category: 'machine', predicted: { probe: 'new connection' } },
     victims: ['w-1'],
-    limits: { [probe]: { ms } },
+    limits: { [probe]: { ms }, 'new connection': { ms: 1000 } },
     moments: { brokenMs: nowMs - 20_000 },
   }
   await wait({ series }, record, nowMs + neverMs, controller.signal)
@@ -39,6 +44,7 @@ describe('a fault stays', () => {
     ['not if all DNS queries fail', false, always, {}],
     ['not after the client has recovered', false, (ageMs) => ageMs > 6000, {}],
     ['not beyond the limit', false, everyOther, { ms: 10_000 }],
+    ['not if the main client has failed', false, everyOther, { isApiDown: true }],
     ['not for a client without a limit', false, everyOther, { ms: null }],
     ['not for the requests of a victim', false, everyOther, { server: 'w-1' }],
   ])('%s', async (_, waits, fails, options) => {

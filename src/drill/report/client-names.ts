@@ -1,6 +1,4 @@
-import type { ProbeClass } from '../probes/samples.js'
-
-const requestNames: Readonly<Record<ProbeClass, readonly [one: string, many: string]>> = {
+const requestNames: Readonly<Record<string, readonly [one: string, many: string]>> = {
   'new connection': ['new API connection', 'new API connections'],
   'new connection, one retry': ['retried API connection', 'retried API connections'],
   'new connection, IPv6': ['IPv6 connection to the API', 'IPv6 connections to the API'],
@@ -20,9 +18,6 @@ const requestNames: Readonly<Record<ProbeClass, readonly [one: string, many: str
 
 /** Names the requests of a client in a sentence. A later release may have recorded other clients. */
 export const nameRequests = (client: string): { one: string; many: string } => {
-  const [one, many] = Object.hasOwn(requestNames, client)
-    ? requestNames[client as ProbeClass]
-    : [`request of "${client}"`, `requests of "${client}"`]
-
+  const [one, many] = requestNames[client] ?? [`request of "${client}"`, `requests of "${client}"`]
   return { one, many }
 }

@@ -51,7 +51,7 @@ it('fails with the settings of the tutorials, and leaves nothing in the cluster'
 
   expect(fault).toMatchObject({
     verdict: 'fail',
-    reasons: [{ kind: 'outage-serious' }],
+    reasons: expect.arrayContaining([expect.objectContaining({ kind: 'outage-serious' })]),
     safety: { verdict: 'valid' },
   })
   await expect
