@@ -71,7 +71,9 @@ export const listMissingReplicas = async (
     const gone = previous.filter(({ name }) => !replicas.some((replica) => replica.name === name))
     const lost = gone.filter((replica) => wasLostWithNode(replica, before, now))
     const wanted = (await readWanted(previous[0].owner)) ?? replicas.length + lost.length
-    const expectedCount = Math.min(previous.length, wanted)
+
+    // A DaemonSet does not count a node that is still tainted as not ready, but keeps its pod.
+    const expectedCount = Math.min(previous.length, Math.max(wanted, replicas.length))
     if (readyCount >= expectedCount) continue
 
     const count = `${workload} has ${readyCount} of its ${expectedCount} ready replicas`

@@ -5,6 +5,7 @@ import { monotonicMs } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { ApiError, type KubernetesClient } from '../client/kubernetes.js'
+import type { DaemonSet, Deployment } from '../client/kubernetes-controller.js'
 import type { Node } from '../client/kubernetes-node.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import {
@@ -24,11 +25,6 @@ import {
 } from './missing-replicas.js'
 import { plural } from './report/format.js'
 import { pollChecks, toCheckResult } from './simple-checks.js'
-
-interface Owner extends KubernetesObject {
-  spec?: { replicas?: unknown }
-  status?: { desiredNumberScheduled?: number }
-}
 
 /** Long, because each attempt lists all pods. */
 const pollIntervalMs = 3000
@@ -79,7 +75,9 @@ const readWantedReplicas = async (
 
   try {
     const path = await client.getObjectPath(reference, { deadlineMs })
-    const { items } = await client.list<Owner>(path.slice(0, path.lastIndexOf('/')), {
+    const { items } = await client.list<
+      Pick<Deployment, 'metadata' | 'spec'> & Pick<DaemonSet, 'status'>
+    >(path.slice(0, path.lastIndexOf('/')), {
       deadlineMs,
       fieldSelector: `metadata.name=${reference.metadata.name}`,
     })
@@ -87,6 +85,7 @@ const readWantedReplicas = async (
     const [owner] = items
     if (!owner || owner.metadata.deletionTimestamp) return 0
 
+    // In a custom resource, the field can have any type.
     const replicas = owner.spec?.replicas
     return typeof replicas === 'number' ? replicas : owner.status?.desiredNumberScheduled
   } catch (error) {

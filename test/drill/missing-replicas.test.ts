@@ -54,3 +54,8 @@ it('expects no pod of a DaemonSet on a node that was removed', async () => {
     [],
   )
 })
+
+it('waits for a pod that its owner keeps, but does not count', async () => {
+  const now = snapshot([pod('web-2', unready)])
+  expect(await listMissingReplicas(before, now, async () => 1)).toEqual(['pod web-2 is not ready'])
+})
