@@ -1,3 +1,4 @@
+import { describeError } from '../../base/describe-error.js'
 import { checkCluster, checkUntilStable } from '../../check/run-checks.js'
 import { withoutMachines } from '../../model/cluster.js'
 import { planReplacement, warnOfKeptNameServers } from '../../steps/coredns/name-servers.js'
@@ -24,7 +25,8 @@ export const warnOfNameServers = async (session: Session): Promise<void> => {
     ctx.emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
     if (id !== 'dns/upstreams') continue
 
-    const obstacle = findMoveObstacle(session) ?? (await planReplacement(ctx))
+    const obstacle = findMoveObstacle(session) ?? (await planReplacement(ctx).catch(describeError))
+    ctx.signal?.throwIfAborted()
     if (typeof obstacle === 'string') warnOfKeptNameServers(ctx, obstacle)
   }
 }

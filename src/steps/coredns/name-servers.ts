@@ -3,6 +3,7 @@
 
 import { mapWithConcurrency } from '../../base/concurrency.js'
 import { describeError } from '../../base/describe-error.js'
+import { ApiError } from '../../client/kubernetes-error.js'
 import { isPodTerminating, isServing, type Pod } from '../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../drain/access.js'
 import { Placement } from '../../drain/placement.js'
@@ -147,6 +148,13 @@ export const planReplacement = async (
   return obstacle
 }
 
+/** A policy that forbids the eviction leaves DNS as it is, so it does not fail the command. */
+const tryEviction = (ctx: StepContext, replica: Pod): Promise<string | undefined> =>
+  evictReplica(ctx, async () => replica).catch((error: unknown) => {
+    if (error instanceof ApiError && error.status < 500) return describeError(error)
+    throw error
+  })
+
 /** If the new replica does not become ready, the stand-in stays, because nothing else serves. */
 const replaceReplica = async (
   ctx: StepContext,
@@ -158,7 +166,7 @@ const replaceReplica = async (
     pods.filter(isServing).length >= servingCount
 
   const startFailure = standIn && (await startStandIn(ctx, standIn))
-  const obstacle = startFailure ?? (await evictReplica(ctx, async () => replica))
+  const obstacle = startFailure ?? (await tryEviction(ctx, replica))
   if (!obstacle) await waitForCorednsPods(ctx, isReplaced)
 
   if (standIn) await removeStandIns(ctx)
