@@ -263,6 +263,11 @@ const invariants = [
       writes.samples = writes.samples.filter(({ atMs }) => atMs < record.moments.brokenMs + 1000)
     },
   },
+  {
+    kind: 'endpoint-not-tested',
+    verdict: 'not-evaluated',
+    damage: set({ untestedEndpoint: 'the server of the kubeconfig leads only to cp-1' }),
+  },
   { kind: 'control-disturbed', control: 1, damage: failUntilRevert('DNS') },
   { kind: 'control-missed', control: 3, damage: (recording) => prolong(recording, 8000) },
 ]

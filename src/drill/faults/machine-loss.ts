@@ -75,13 +75,14 @@ const findLostRedundancy = (victims: readonly string[], cluster: Cluster): strin
   const losesMajority = (machines: readonly MachineSpec[], total = machines.length): boolean =>
     total > 0 && total - countLost(machines) < quorumSize(total)
 
-  if (losesAll(controlPlanes(cluster))) return 'no control plane'
-  if (mayHideMembers(cluster) && losesMajority(controlPlanes(cluster))) {
-    return 'no majority of the control planes, which may run etcd,'
+  const losesQuorum = losesMajority(etcdMachines(cluster), cluster.observed?.etcdMemberCount)
+  if (losesMajority(controlPlanes(cluster))) {
+    if (losesQuorum) return 'no majority of the control planes'
+    if (losesAll(controlPlanes(cluster))) return 'no control plane'
+    if (mayHideMembers(cluster)) return 'no majority of the control planes, which may run etcd,'
   }
-  if (losesMajority(etcdMachines(cluster), cluster.observed?.etcdMemberCount)) {
-    return 'no majority of the etcd members'
-  }
+
+  if (losesQuorum) return 'no majority of the etcd members'
   if (hasAnyVirtualIp(cluster) && losesAll(balancers(cluster))) return 'no load balancer'
 
   return cluster.hosted && findLostRedundancy(victims, cluster.hosted.host)
