@@ -1,7 +1,7 @@
-// A plan names machines, and a cloud or an autoscaler can change them during the drill. The user has
-// confirmed only those names, so a node that has joined since is never turned off.
+// A plan names machines, and a cloud or an autoscaler can change them during the drill. The user
+// has confirmed only those names, so a node that has joined since is never turned off.
 
-import type { Cluster } from '../model/cluster.js'
+import { type Cluster, workers } from '../model/cluster.js'
 import {
   findLossRefusal,
   type LossPermissions,
@@ -28,6 +28,9 @@ const findQuorumDoubt = (
   return `${gone} has left the cluster, and may still be a member of etcd; it runs only with --lose-quorum`
 }
 
+const losesAllWorkers = (victims: readonly string[], cluster: Cluster): boolean =>
+  workers(cluster).length > 0 && workers(cluster).every(({ name }) => victims.includes(name))
+
 /** The machines to lose in place of a planned set, or the reason why there are none. */
 const restrictVictims = (
   planned: readonly string[],
@@ -43,6 +46,10 @@ const restrictVictims = (
 
   const newcomer = victims.find((name) => !planned.includes(name))
   if (newcomer) return `${newcomer} joined the zone ${zone} after the drill was confirmed`
+
+  if (losesAllWorkers(victims, current) && !losesAllWorkers(planned, clusters.planned)) {
+    return `the other workers have left the cluster, so no worker would remain without ${victims.join(', ')}`
+  }
 
   const doubt = permissions.loseQuorum ? undefined : findQuorumDoubt(victims, clusters)
   return doubt ?? findLossRefusal(victims, current, permissions) ?? victims

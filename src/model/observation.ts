@@ -91,7 +91,7 @@ export interface Observation {
   apiOnly?: true
   /** With `apiOnly`, if the API shows where etcd runs. Includes the members that are not Nodes. */
   etcdMemberCount?: number
-  /** With `apiOnly`, if the server of the kubeconfig is neither a load balancer nor a virtual IP. */
+  /** With `apiOnly`, if the kubeconfig names neither a load balancer nor a virtual IP. */
   singleServer?: SingleServer
 }
 

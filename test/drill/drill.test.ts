@@ -54,6 +54,28 @@ const getReasonKinds = (result: DrillResult, id: string): string[] =>
   result.report.faults.find((fault) => fault.id === id)?.reasons.map((reason) => reason.kind) ?? []
 
 describe.concurrent('a drill', () => {
+  it('leaves out the loss of a node that has left the cluster, and is complete', async () => {
+    const fake = new FakeEnvironment({})
+    const methods = Object.getOwnPropertyNames(FakeEnvironment.prototype)
+    const machines = fake.cluster.machines.map((machine) =>
+      machine.name === 'w-1' ? { ...machine, name: 'w-9' } : machine,
+    )
+    const environment = {
+      ...fake,
+      ...Object.fromEntries(methods.map((name) => [name, fake[name].bind(fake)])),
+      computer: { ...fake.computer, lab: false },
+      hasPowerSwitch: true,
+      followNodes: async () => ({ ...fake.cluster, machines }),
+    }
+
+    const select = { only: ['machine-power'], zone: 'a' }
+    const { report, head, complete } = await drill(environment, [], { select })
+
+    expect(report.faults.flatMap(({ victim }) => victim.machines)).toEqual(['lb-1', 'cp-1'])
+    expect(head.leftOut.at(-1).because).toBe('w-1 left the cluster during the drill')
+    expect(complete).toBe(true)
+  })
+
   it('starts the checks during the measurement', async () => {
     const environment = new FakeEnvironment({})
     const interruption = new AbortController()

@@ -17,7 +17,7 @@ const hasHost = ({ metadata, status }: Node, host: string): boolean =>
   toShortHostName(metadata.name) === toShortHostName(host) ||
   status?.addresses?.some(({ address }) => address.toLowerCase() === host) === true
 
-/** The hosts in `--etcd-servers` of the API server on a Node, by the names of their Nodes if any. */
+/** The hosts in `--etcd-servers` of the API server on a Node. Nodes appear by their names. */
 const listEtcdServers = (state: ApiState, node: string): string[] => {
   const containers = findComponentPod(state, node, 'kube-apiserver')?.spec?.containers ?? []
   const words = containers.flatMap(({ command = [], args = [] }) => [...command, ...args])
@@ -44,7 +44,7 @@ export const findEtcdMembers = (state: ApiState, controlPlanes: readonly string[
     (name) => labelled.includes(name) || findComponentPod(state, name, 'etcd'),
   )
 
-  // The flags say nothing here: an API server without a member can reach the others by a local proxy.
+  // The flags say nothing here: an API server can reach the members through a local proxy.
   if (labelled.length > 0) return { nodes: visible, count: visible.length }
 
   const serverLists = controlPlanes.map((name) => listEtcdServers(state, name))

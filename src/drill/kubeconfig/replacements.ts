@@ -15,7 +15,7 @@ export const identifyNodes = (state: ApiState): NodeIdentity[] =>
     roles,
   }))
 
-/** Whether a control plane also accepts pods depends on taints, which its successor may get later. */
+/** Whether a control plane is also a worker depends on taints, which can be set later. */
 const canReplace = (newcomer: NodeIdentity, { roles }: NodeIdentity): boolean => {
   const specialRoles = roles.filter((role) => role !== 'worker')
   return (specialRoles.length > 0 ? specialRoles : roles).every((role) =>
@@ -25,7 +25,7 @@ const canReplace = (newcomer: NodeIdentity, { roles }: NodeIdentity): boolean =>
 
 /**
  * Gives each of the `lost` Nodes a different newcomer, as far as there are any. A Node of the same
- * name comes first, then one whose name is in `ready`. The result is by the names of the lost Nodes.
+ * name comes first, then one whose name is in `ready`. The keys are the names of the lost Nodes.
  */
 export const assignReplacements = (
   lost: readonly NodeIdentity[],

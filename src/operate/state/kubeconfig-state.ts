@@ -1,6 +1,6 @@
-// Names the lock, the journal, the drills and the power records of a cluster that quorate knows only
-// from a kubeconfig. No field of that file identifies a cluster: many are called `kubernetes`, one
-// can have several servers, and several can share a CA or a server.
+// Names the lock, the journal, the drills and the power records of a cluster that quorate knows
+// only from a kubeconfig. No field of that file identifies a cluster: many are called `kubernetes`,
+// one can have several servers, and several can share a CA or a server.
 
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -79,6 +79,7 @@ describe('a planned loss', () => {
     ['worker-power', 'cp-1@a cp-2@b cp-3@c w-9@a w-2@a', 'w-2'],
     ['worker-power', 'cp-9@a cp-2@b cp-3@c w-1@a w-2@a', 'w-1 or w-2'],
     ['worker-power', 'cp-1@a cp-2@b cp-3@c w-9@a', /^w-1 left the cluster/],
+    ['worker-power', 'cp-1@a cp-2@b cp-3@c w-2@a', /the other workers have left the cluster/],
     ['zone-power', 'cp-1@a cp-2@b cp-3@c w-2@a', 'cp-1,w-2'],
     ['zone-power', 'cp-1@a cp-2@b cp-3@c w-9@a w-2@a', /^w-9 joined the zone a/],
     ['control-plane-power', 'cp-9@a cp-2@b cp-3@c w-1@a', /cp-1 .* may still be a member of etcd/],

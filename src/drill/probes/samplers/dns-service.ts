@@ -8,9 +8,9 @@ const servesDns = ({ spec }: Service): boolean =>
   spec?.ports?.some(({ port, protocol }) => port === 53 && protocol === 'UDP') === true
 
 /**
- * Finds the DNS Service of the cluster, whatever its name. By convention it has the tenth address of
- * the range whose first is `apiAddress`, or the label of kube-dns. Otherwise it must be the only one
- * with the port of DNS, because an application can be a name server too.
+ * Finds the DNS Service of the cluster, whatever its name. By convention it has the tenth address
+ * of the range whose first is `apiAddress`, or the label of kube-dns. Otherwise it must be the only
+ * one with the port of DNS, because an application can be a name server too.
  */
 export const findDnsService = async (
   client: KubernetesClient,
