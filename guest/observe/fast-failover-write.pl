@@ -16,7 +16,7 @@ require "$prefix-$_.pl" for qw(api rules);
 my $max_pods = 30;
 
 # Every request of the service passes through this function.
-my $run_kubectl = FastFailover::Api->can('run_kubectl') // die "the service is of a later release\n";
+my $run_kubectl = FastFailover::Api->can('run_kubectl') // die "the service has other scripts\n";
 {
   no warnings qw(once redefine);
   *FastFailover::Api::run_kubectl = sub {

@@ -1,5 +1,5 @@
-// Tells a drill which pods fast failover leaves in their Services, and why. It repeats `select_pods`
-// of guest/services/fast-failover-rules.pl. The tests of those rules compare the two.
+// Tells a drill which pods fast failover leaves in their Services, and why. It repeats
+// `select_pods` of guest/services/fast-failover-rules.pl. The tests of those rules compare the two.
 
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import type { EndpointSlice, Service } from '../../client/kubernetes-network.js'
@@ -71,8 +71,8 @@ const hasLocalPolicy = ({ spec }: Service): boolean =>
   spec?.externalTrafficPolicy === 'Local' || spec?.internalTrafficPolicy === 'Local'
 
 /**
- * Returns a function that says why a ready pod stays in its Services if its node alone is lost, such
- * as "it has a PersistentVolumeClaim". Its result is undefined if fast failover takes the pod out.
+ * Returns a function that says why a ready pod stays in its Services if its node alone is lost:
+ * "it has a PersistentVolumeClaim". Its result is undefined if fast failover takes the pod out.
  */
 export const createExemptionFinder = ({
   services,
@@ -85,7 +85,10 @@ export const createExemptionFinder = ({
     pods.filter(isServing).map(({ metadata, spec }) => [metadata.name, spec.nodeName]),
   )
 
-  const findServiceExemption = ({ serviceName, port }: PortEndpoint, lostNode?: string) => {
+  const findServiceExemption = (
+    { serviceName, port }: PortEndpoint,
+    lostNode?: string,
+  ): string | undefined => {
     const service = servicesByName.get(serviceName)
     if (!service) return `an EndpointSlice lists it for ${serviceName}, which is not a Service`
     if (hasLocalPolicy(service)) return `its Service ${serviceName} has the traffic policy Local`

@@ -133,7 +133,8 @@ export const applyOverDefaults = async (
 /**
  * Sends all objects, and retries rejections that may be temporary: an operator or a chart can still
  * install a missing CRD. The workloads are not sent while a Service conflicts with another one,
- * because their new pods may no longer match the one that serves. Throws addon-not-applied for the objects that remain rejected.
+ * because their new pods may no longer match the one that serves. Throws addon-not-applied for the
+ * objects that remain rejected.
  */
 export const sendAddonObjects = async (
   ctx: StepContext,

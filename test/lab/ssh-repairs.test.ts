@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
+import { getHostKeyPath } from '../../src/lab/keys.js'
+import { authorizedKeysPath, hostKeyPath } from '../../src/lab/machine-root.js'
+import { labPaths } from '../../src/lab/paths.js'
+import { adviseLabRepair } from '../../src/lab/ssh-repairs.js'
+import { problemCodes } from '../../src/model/problem-codes.js'
+
+const stateRoot = mkdtempSync(join(tmpdir(), 'quorate lab '))
+const paths = labPaths(stateRoot, 'demo')
+const { root } = paths.machine('w-1')
+
+afterAll(() => rmSync(stateRoot, { recursive: true }))
+
+const write = (path, text) => {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, text)
+}
+
+const advise = (name) => adviseLabRepair(paths, problemCodes[name], 'w-1')
+const follow = (hint) => execFileSync('sh', ['-c', hint.slice(hint.indexOf(': ') + 2)])
+
+it('restores a changed host key, and advises up only if the machine has its own', async () => {
+  write(getHostKeyPath(paths, 'w-1'), 'original')
+  write(join(root, hostKeyPath), 'changed')
+
+  follow(await advise('host-key-changed'))
+  expect(readFileSync(join(root, hostKeyPath), 'utf8')).toBe('original')
+  expect(await advise('host-key-changed')).toContain('quorate up')
+})
+
+it('restores the login', async () => {
+  write(`${paths.identity}.pub`, 'public')
+
+  follow(await advise('ssh-login-refused'))
+  expect(readFileSync(join(root, authorizedKeysPath), 'utf8')).toBe('public')
+})
+
+it('leaves the usual hint to a machine that is off', async () => {
+  expect(await advise('ssh-port-closed')).toBeUndefined()
+  expect(await advise('ssh-connection-failed')).toBeUndefined()
+})
