@@ -2,7 +2,7 @@
 
 import { createManualSwitch, type PowerSwitch } from '../drill/faults/power/power-switch.js'
 import { faultTable } from '../drill/faults/table.js'
-import type { DrillSelection } from '../drill/plan-drill.js'
+import { type DrillSelection, listReplicaLosses } from '../drill/plan-drill.js'
 import { getDrillExitStatus } from '../drill/report/verdict.js'
 import type { Emit } from '../model/event.js'
 import { problemError, throwIfProblems } from '../model/problem.js'
@@ -150,6 +150,7 @@ export const runDrillCommand = async (
     )
   }
 
+  const confirmedLosses = listReplicaLosses(preview.plan)
   const start = (confirm: string | undefined): Promise<Drilled> =>
     withProgress('drill', context, input.flags.output, (run) => {
       const powerSwitch = preview.lab ? undefined : getSwitch(run.emit)
@@ -157,6 +158,7 @@ export const runDrillCommand = async (
         ...request,
         ...run,
         powerSwitch,
+        confirmedLosses,
         ...(confirm === undefined ? {} : { confirm }),
       }
       return source ? operations.drillKubeconfig(source, options) : operations.drill(file, options)
@@ -175,7 +177,7 @@ export const runDrillCommand = async (
   const confirmation = preview.lab
     ? undefined
     : await promptForClusterName(
-        renderDrillWarning(preview.cluster, preview.plan, preview),
+        renderDrillWarning(preview.cluster, preview.plan, { ...preview, limits: request }),
         input,
         context,
       )

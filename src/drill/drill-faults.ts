@@ -2,7 +2,7 @@ import { monotonicMs } from '../base/clock.js'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { type Problem, ProblemError, problemError } from '../model/problem.js'
-import { chooseVictims } from './choose-victims.js'
+import { aimAtReplicas, chooseVictims, findNeedlessLoss } from './choose-victims.js'
 import type { DrillOptions } from './drill.js'
 import type { DrillEnvironment } from './environment.js'
 import { evaluateRecordedFault } from './evaluate-fault.js'
@@ -26,7 +26,7 @@ const defaultBaselineMs = 2000
 interface FaultsOptions extends DrillOptions {
   /** Ids of the checks that already failed when the drill was started with `force`. */
   accepted: ReadonlySet<string>
-  /** Called for a fault whose machines may no longer be lost. */
+  /** Called for a fault whose machines may no longer be lost, or need not be. */
   onLeftOut(planned: PlannedFault, because: string): void
 }
 
@@ -88,6 +88,12 @@ export const drillFaults = async (
     if (options.signal.aborted) return undefined
     if (applications instanceof ProblemError) return applications.problem
     if (clientExitReason !== undefined) break
+
+    const needlessLoss = findNeedlessLoss(environment.cluster, step, applications)
+    if (needlessLoss) {
+      options.onLeftOut(planned, needlessLoss)
+      continue
+    }
 
     const pacedStep = { ...step, spec: { ...step.spec, ...options.pace } }
     const input = { id: `${runId}-${planned.n}`, total: plan.steps.length, random, applications }
@@ -167,7 +173,8 @@ const drillFault = async (
   const { spec, planned, allowedVictims } = step
   const startedMs = monotonicMs()
   const { measurement } = recording
-  const machines = await chooseVictims(environment.cluster, measurement, step, random, signal)
+  const choice = await aimAtReplicas(environment, step, applications, signal)
+  const machines = await chooseVictims(environment.cluster, measurement, choice, random, signal)
 
   const { n, title, role, predicted } = planned
   const victims = machines.map((machine) => machine.name)

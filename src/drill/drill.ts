@@ -14,10 +14,13 @@ import type { HostsState } from './faults/host-safety.js'
 import { requireHealthy, revertLeftoverFaults } from './guard.js'
 import { createRun } from './history/store.js'
 import { type DrillPlan, type DrillSelection, planDrill } from './plan-drill.js'
+import type { Placement } from './plan-replica-losses.js'
 import { applicationReadyTimeoutMs } from './probes/application/applications.js'
 import { reportSamples } from './probes/report-samples.js'
 import { buildClusterSummary, type DrillHead, type PlannedFault } from './record.js'
 import { startRecording } from './recording.js'
+import type { ReplicaLoss } from './replica-losses.js'
+import type { ApplicationFacts } from './report/application-report.js'
 import type { DrillReport } from './report/drill-report.js'
 import { formatSkippedFaults } from './report/skipped-faults.js'
 
@@ -27,6 +30,8 @@ export interface DrillOptions {
   /** The quorate version. */
   quorate: string
   select: DrillSelection
+  /** On hosts: the only nodes that may be lost for the sake of the probed applications. */
+  confirmedLosses?: readonly ReplicaLoss[] | undefined
   seed: number
   /** The command that runs all faults of this cluster, for the report. */
   command?: string
@@ -123,6 +128,15 @@ const withoutFault = (
   leftOut: [...head.leftOut, { id, title, because }],
 })
 
+const readCurrentPlacement = async (
+  environment: DrillEnvironment,
+  applications: readonly ApplicationFacts[],
+  { confirmedLosses = [], signal }: DrillOptions,
+): Promise<Placement> =>
+  environment.computer.lab
+    ? { applications, objects: await environment.readObjects(signal) }
+    : { applications, objects: {}, confirmedLosses }
+
 const getFinalState = (problem: Problem | undefined, signal: AbortSignal): DrillHead['state'] => {
   if (problem) return 'failed'
   return signal.aborted ? 'interrupted' : 'done'
@@ -156,10 +170,6 @@ export const runDrill = async (
     failing: failingChecks,
   }
 
-  const plan = planDrill(cluster, lab, options.select, predict, environment.kernels, hostsState)
-  emit({ type: 'steps.planned', steps: plan.steps.length })
-  warnAboutLeftOutFaults(plan, initialPlan, emit)
-
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
   let problem: Problem | undefined
@@ -178,6 +188,13 @@ export const runDrill = async (
       applicationReadyTimeoutMs,
       signal,
     )
+
+    const { kernels } = environment
+    const placement =
+      readyApplications && (await readCurrentPlacement(environment, readyApplications, options))
+    const plan = planDrill(cluster, lab, options.select, predict, kernels, hostsState, placement)
+    emit({ type: 'steps.planned', steps: plan.steps.length })
+    warnAboutLeftOutFaults(plan, initialPlan, emit)
 
     head = {
       ...buildHead(environment, plan, hostsState, options),

@@ -1,3 +1,4 @@
+import type { ClusterObjects } from '../impact/objects.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
@@ -56,6 +57,10 @@ export interface DrillEnvironment {
   predict(spec: FaultSpec): { headline: Prediction; budgets: Record<string, number | null> }
   /** The limit of every client while the fault affects these machines. */
   limitClients(spec: FaultSpec, victims: readonly MachineSpec[]): Record<string, ClientLimit>
+  /** False if there is no such Node. Throws if the API fails. */
+  isNodeReady(name: string, signal: AbortSignal): Promise<boolean>
+  /** The objects that predict the effect of a loss. Omits the kinds that cannot be read. */
+  readObjects(signal: AbortSignal): Promise<ClusterObjects>
   /** Runs the named checks once, or all checks after the cluster has settled. */
   check(only?: readonly string[]): Promise<CheckResult[]>
   /** Waits until all checks pass, except those in `tolerated`. */

@@ -202,8 +202,8 @@ const withApplications = (
 }
 
 /**
- * Adds the verdict, overriding it for two reasons that only the record shows: the fault ended
- * early, or a check that should have detected the fault did not fail.
+ * Adds the verdict, overriding it for reasons that only the record shows: the fault ended early,
+ * Kubernetes did not react to it, or a check that should have detected it did not fail.
  */
 const withFinalVerdict = (
   record: FaultRecord,
@@ -221,7 +221,12 @@ const withFinalVerdict = (
     }
   }
 
-  const { claimSeen: expectedFailure } = record
+  const { reactionProof, claimSeen: expectedFailure } = record
+  if (reactionProof?.proven === false && evaluation.verdict === 'pass') {
+    const reasons: Reason[] = [{ kind: 'fault-not-effective', says: reactionProof.says }]
+    return { ...draft, verdict: 'not-evaluated', reasons }
+  }
+
   if (!expectedFailure || expectedFailure.seen || !record.effectProof.proven) {
     return { ...draft, ...evaluation }
   }

@@ -16,9 +16,6 @@ export interface OutageLimits {
   maxApplicationOutageMs?: number | undefined
 }
 
-/** With the defaults of Kubernetes, Services exclude a lost node after at most 55 s. */
-export const defaultApplicationLimitMs = 60_000
-
 const findUnknownSettings = (fault: FaultSpec, cluster: Cluster): string | undefined => {
   if (fault.control) return undefined
   if (cluster.observed?.apiOnly) return 'the settings of the cluster are unknown'

@@ -21,8 +21,15 @@ import {
 import { bootTimeoutMs } from './faults/power/power-switch.js'
 import { chooseFaults, type FaultSelection, type KernelReleases } from './faults/table.js'
 import { listSortedZones } from './faults/victims.js'
+import {
+  type Placement,
+  type PlannedReplicaLoss,
+  planReplicaLosses,
+  workerPowerId,
+} from './plan-replica-losses.js'
 import { listFaultFindings } from './predict-observed.js'
 import type { PlannedFault } from './record.js'
+import type { ReplicaLoss } from './replica-losses.js'
 import type { Prediction } from './report/drill-report.js'
 
 export interface DrillSelection extends FaultSelection {
@@ -37,6 +44,10 @@ export interface DrillStep {
   planned: PlannedFault
   /** For the loss of machines on hosts: the only sets of machines that it may choose. */
   allowedVictims?: string[][]
+  /** Set if the fault is aimed at applications. In a lab, it follows replicas to other workers. */
+  replicaLoss?: ReplicaLoss
+  /** The fault is in the plan only because of `replicaLoss`. */
+  isAdded?: boolean
 }
 
 export interface DrillPlan {
@@ -118,6 +129,8 @@ const describeLongOutage = (
 
 interface ScheduledFault extends Omit<DrillStep, 'planned'> {
   location: FaultLocation
+  /** Replaces the role that follows from the fault and its location. */
+  role?: string
   round: number
 }
 
@@ -209,8 +222,50 @@ const withoutNeedlessLosses = (
   })
 }
 
+/** Replaces the loss of any worker with the losses of replicas, at the end of each round. */
+const withReplicaLosses = (
+  schedule: readonly ScheduledFault[],
+  losses: readonly PlannedReplicaLoss[],
+  isLab: boolean,
+  roundCount: number,
+): ScheduledFault[] => {
+  const isWorkerLoss = ({ spec }: { spec: FaultSpec }): boolean => spec.id === workerPowerId
+  const firstWorkerLoss = losses.find(isWorkerLoss)
+  const replacement = schedule.some(isWorkerLoss) ? firstWorkerLoss : undefined
+
+  const toEntries = (loss: PlannedReplicaLoss, round: number): ScheduledFault[] => {
+    const { spec, machine, applications, refusal } = loss
+    if (refusal) return []
+
+    // Reports take faults with the same id and role for repetitions.
+    const needsOwnRole = isWorkerLoss(loss) && loss !== firstWorkerLoss
+    const entry: ScheduledFault = {
+      spec,
+      round,
+      location: isWorkerLoss(loss) ? {} : { machine },
+      ...(needsOwnRole ? { role: `worker of ${applications[0]}` } : {}),
+      ...(isLab ? {} : { allowedVictims: [[machine]] }),
+      replicaLoss: { machine, applications },
+      isAdded: loss !== replacement,
+    }
+    return [entry]
+  }
+
+  const rounds = Array.from({ length: roundCount }, (_, i) => i + 1)
+  const addedEntries = rounds.flatMap((round) =>
+    losses.filter((loss) => loss !== replacement).flatMap((loss) => toEntries(loss, round)),
+  )
+  const aimedSchedule = schedule.flatMap((entry) =>
+    replacement && isWorkerLoss(entry) ? toEntries(replacement, entry.round) : [entry],
+  )
+
+  const getRank = ({ spec, round }: ScheduledFault): number =>
+    spec.control === 'must-fail' ? roundCount + 1 : round
+  return [...aimedSchedule, ...addedEntries].sort((a, b) => getRank(a) - getRank(b))
+}
+
 const toPlannedFault = (
-  { spec, location, round }: ScheduledFault,
+  { spec, location, role, round }: ScheduledFault,
   position: number,
   cluster: Cluster,
   prediction: Prediction,
@@ -220,7 +275,9 @@ const toPlannedFault = (
   title: [spec.title, ...Object.values(location)].join(': '),
   category: spec.category,
   ...(spec.control ? { control: spec.control } : {}),
-  role: location.zone === undefined ? (location.machine ?? spec.victim) : `zone ${location.zone}`,
+  role:
+    role ??
+    (location.zone === undefined ? (location.machine ?? spec.victim) : `zone ${location.zone}`),
   ...location,
   predicted: prediction,
   ...findRelatedDoctorFindings(spec, cluster),
@@ -239,6 +296,7 @@ export const planDrill = (
   predict: DrillEnvironment['predict'],
   kernels: KernelReleases = {},
   hostsState: HostsState = {},
+  placement?: Placement,
 ): DrillPlan => {
   const { repeat = 1, zone } = selection
   const zones = listSortedZones(cluster)
@@ -258,24 +316,41 @@ export const planDrill = (
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
   }
 
+  const roundCount = Math.max(1, repeat)
   const selectedZones = zone === undefined ? zones : [zone]
-  const schedule = scheduleFaults(faults, cluster, selectedZones, Math.max(1, repeat))
+  const schedule = scheduleFaults(faults, cluster, selectedZones, roundCount)
   const permissions = { localMachines: hostsState.localMachines, loseQuorum: selection.loseQuorum }
   const { allowed, refused } = isLab
     ? { allowed: schedule, refused: [] }
     : restrictMachineLosses(schedule, cluster, permissions)
 
-  const steps = withoutNeedlessLosses(allowed, cluster, selection).map((entry, i): DrillStep => {
-    const { spec, allowedVictims } = entry
+  const context = { cluster, isLab, selection, hostsState, faults }
+  const { chosen = [], impossible = [] } = placement ? planReplicaLosses(context, placement) : {}
+  const neededFaults = withoutNeedlessLosses(allowed, cluster, selection)
+  const entries = withReplicaLosses(neededFaults, chosen, isLab, roundCount)
+
+  const steps = entries.map((entry, i): DrillStep => {
+    const { spec, location: _location, role: _role, round: _round, ...victimChoice } = entry
     const { headline } = predict(spec)
 
     return {
       spec: withTimeouts(spec, cluster, isLab, headline),
       planned: toPlannedFault(entry, i + 1, cluster, headline),
-      ...(allowedVictims ? { allowedVictims } : {}),
+      ...victimChoice,
     }
   })
 
   const excluded = leftOut.map(({ fault: { id, title }, because }) => ({ id, title, because }))
-  return { steps, risks, leftOut: [...excluded, ...refused] }
+  const refusedLosses = [...chosen, ...impossible].flatMap(
+    ({ spec: { id, title }, machine, refusal }) =>
+      refusal ? [{ id, title, because: `${refusal} (for the replica on ${machine})` }] : [],
+  )
+
+  return { steps, risks, leftOut: [...excluded, ...refused, ...refusedLosses] }
 }
+
+/** The nodes that a plan turns off for the probed applications, each once. */
+export const listReplicaLosses = ({ steps }: DrillPlan): ReplicaLoss[] =>
+  steps.flatMap(({ replicaLoss, planned }) =>
+    replicaLoss && planned.repeat === 1 ? [replicaLoss] : [],
+  )

@@ -126,6 +126,8 @@ export interface FaultRecord {
   moments: FaultTimestamps
   effectProof: Proof
   undoProof: Proof
+  /** For the loss of nodes: whether Kubernetes marked them as not ready before the revert. */
+  reactionProof?: Proof
   /** This fault intentionally creates two holders of the virtual IP. */
   splitExpected?: true
   /** Replaces the usual limit for the time with two holders. */

@@ -13,6 +13,7 @@ import type { ActiveFault } from './faults/active-fault.js'
 import type { FaultSpec } from './faults/fault.js'
 import { readFinalStates } from './final-state.js'
 import type { FaultRecorder } from './history/store.js'
+import { getMaxNodeLossMs, isNodeLoss, waitForReaction } from './node-loss.js'
 import { createProbePathFault } from './probe-path-fault.js'
 import type { Measurement } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
@@ -23,19 +24,22 @@ import {
   writeSamples,
 } from './record.js'
 import { recordHolders } from './record-holders.js'
+import { isHitByLoss } from './report/application-hits.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type { Redundancy } from './report/drill-report.js'
 import {
   getApplicationLimitMs,
+  getFailoverWaitMs,
   waitForApplicationRecovery,
   waitForFailover,
+  waitForSlowFailover,
 } from './wait-for-applications.js'
 import {
   getMaxClientWaitMs,
   waitForClientFailover,
   waitForClientRecovery,
 } from './wait-for-clients.js'
-import { getMaxHoldMs, waitForOutageEnd } from './wait-for-outage-end.js'
+import { getMaxHoldMs, isProbeDown, waitForOutageEnd } from './wait-for-outage-end.js'
 import { waitForStableConnections } from './wait-for-stable-connections.js'
 
 /**
@@ -108,9 +112,13 @@ export class FaultRun {
     const limits = Object.entries(environment.limitClients(spec, victims))
     this.record.limits = Object.fromEntries(limits.filter(([client]) => clients.has(client)))
 
+    const lostMachines = this.record.domains
+      .filter(({ kind }) => kind === 'machine')
+      .map(({ name }) => name)
+    const losesReplica = options.applications.some((facts) => isHitByLoss(facts, lostMachines))
     const limitMs =
       environment.applicationLimitMs ??
-      getApplicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
+      getApplicationLimitMs(environment, victims, planned.predicted.worstMs, losesReplica)
     if (options.applications.length > 0) {
       this.record.applications = { facts: options.applications, limitMs }
     }
@@ -126,6 +134,14 @@ export class FaultRun {
 
   get #maxClientHoldMs(): number {
     return this.spec.holdMs + getMaxClientWaitMs(this.record)
+  }
+
+  /** 0 if the fault loses no node. */
+  get #maxNodeLossMs(): number {
+    const { cluster, timing } = this.environment
+    if (!isNodeLoss(this.spec, this.victims, cluster)) return 0
+
+    return getMaxNodeLossMs(timing, this.record.applications?.limitMs)
   }
 
   get #effectTimeoutMs(): number {
@@ -202,6 +218,7 @@ export class FaultRun {
     const holdMs = Math.max(
       this.#maxHoldMs,
       this.#maxClientHoldMs,
+      this.#maxNodeLossMs,
       record.applications?.limitMs ?? 0,
     )
     const undoAfterMs = baselineMs + this.#effectTimeoutMs + holdMs + undoMarginMs
@@ -244,6 +261,7 @@ export class FaultRun {
       { probe, victims: record.victims, untilMs: effectiveMs + this.#maxHoldMs },
       options.signal,
     )
+    if (this.#maxNodeLossMs > 0) await this.#holdNodeLoss(effectiveMs)
     await waitForClientFailover(
       this.measurement,
       record,
@@ -255,10 +273,34 @@ export class FaultRun {
       await waitForFailover(
         this.measurement,
         record.victims,
-        effectiveMs + record.applications.limitMs,
+        effectiveMs + getFailoverWaitMs(record.applications.limitMs),
         options.signal,
       )
     }
+  }
+
+  /** Keeps lost nodes away until Kubernetes has reacted, and the applications have failed over. */
+  async #holdNodeLoss(lostMs: number): Promise<void> {
+    const { environment, measurement, record } = this
+    const { signal } = this.options
+    const { victims, planned } = record
+    const period = { lostMs, untilMs: lostMs + this.#maxNodeLossMs }
+
+    // Without the API, nothing reacts, and waiting would only prolong the outage.
+    const isHopeless = (): boolean =>
+      monotonicMs() >= lostMs + this.#maxHoldMs &&
+      isProbeDown(measurement, { probe: planned.predicted.probe, victims })
+
+    record.reactionProof = await waitForReaction(environment, victims, {
+      ...period,
+      isHopeless,
+      signal,
+    })
+    if (!record.reactionProof.proven) return
+
+    // Pods, EndpointSlices and the rules of the other nodes follow within this time.
+    await pause(this.spec.settleMs, signal)
+    await waitForSlowFailover(measurement, record, period, signal)
   }
 
   /** Polls the check that should detect the fault, if there is one, until it fails. */

@@ -2,7 +2,10 @@ import { monotonicMs } from '../base/clock.js'
 import { controllersTakeoverMs, nodeNotReadyMs } from '../config/outage/components.js'
 import type { MachineSpec, Role } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
+import type { DrillEnvironment } from './environment.js'
 import type { Measurement } from './probes/measurement.js'
+import type { FaultRecord } from './record.js'
+import { dependsOnMachines } from './report/application-causes.js'
 import { waitWhile } from './wait-while.js'
 
 /**
@@ -14,39 +17,51 @@ const endpointPropagationMs = 5000
 const recentWindowMs = 3500
 
 /**
- * The longest application outage that a fault may cause. It is at least the API outage, because the
- * application may need the API. If a worker is affected, it also covers the time until Services
- * exclude its pods. A controller-manager failover restarts the node grace period.
+ * The time until Services exclude the pods of a lost node. Any control plane can take the leader of
+ * the controllers with it, and a new leader starts the node's grace period again.
+ */
+export const getPodExclusionMs = (timing: Timing, losesControlPlane: boolean): number => {
+  const takeoverMs = losesControlPlane ? controllersTakeoverMs(timing).highMs : 0
+  return takeoverMs + nodeNotReadyMs(timing).highMs + endpointPropagationMs
+}
+
+/**
+ * The longest application outage that a fault may cause, unless the user gives a limit. It is at
+ * least the API outage, because the application may need the API. If the victims may run its pods,
+ * it also covers the time until Services exclude them. `losesReplica`: they are known to.
  */
 export const getApplicationLimitMs = (
-  timing: Timing,
+  { cluster, timing }: Pick<DrillEnvironment, 'cluster' | 'timing'>,
   victims: readonly MachineSpec[],
   predictedMs: number | null,
+  losesReplica: boolean,
 ): number => {
   const affectsRole = (role: Role): boolean => victims.some(({ roles }) => roles.includes(role))
-  const takeoverMs = affectsRole('control-plane') ? controllersTakeoverMs(timing).highMs : 0
-  const podExclusionMs = affectsRole('worker')
-    ? takeoverMs + nodeNotReadyMs(timing).highMs + endpointPropagationMs
-    : 0
+
+  // With only a kubeconfig, nothing is predicted, and any node may run DNS or an ingress controller.
+  const affectsPods = losesReplica || affectsRole('worker') || cluster.observed?.apiOnly
+  const podExclusionMs = affectsPods ? getPodExclusionMs(timing, affectsRole('control-plane')) : 0
 
   return Math.max(predictedMs ?? 0, podExclusionMs)
+}
+
+interface Outage {
+  url: string
+  isPartial: boolean
 }
 
 /**
  * Lists one outage for each application with a recently failed request. An outage is partial if
  * other requests succeeded. Requests sent from the victims do not count.
  */
-const listOutages = (
-  measurement: Measurement,
-  victims: readonly string[],
-): { isPartial: boolean }[] => {
+const listOutages = (measurement: Measurement, victims: readonly string[]): Outage[] => {
   const nowMs = monotonicMs()
   const recentSeries = measurement
     .series(nowMs - recentWindowMs, nowMs)
     .filter(({ application, server = '' }) => application && !victims.includes(server))
   const urls = new Set(recentSeries.map(({ probe }) => probe))
 
-  const outages: { isPartial: boolean }[] = []
+  const outages: Outage[] = []
   for (const url of urls) {
     const samples = recentSeries
       .filter((series) => series.probe === url)
@@ -55,32 +70,61 @@ const listOutages = (
 
     if (samples.length === 0) {
       // The results of probe pods arrive late if the fault interrupts the way to their logs.
-      outages.push({ isPartial: true })
+      outages.push({ url, isPartial: true })
     } else if (validSamples.some(({ ok }) => !ok)) {
-      outages.push({ isPartial: validSamples.some(({ ok }) => ok) })
+      outages.push({ url, isPartial: validSamples.some(({ ok }) => ok) })
     }
   }
 
   return outages
 }
 
+/** How long a fault stays active at most, so that an outage of `limitMs` is seen to end. */
+export const getFailoverWaitMs = (limitMs: number): number => limitMs + recentWindowMs
+
 /**
  * Keeps a fault active while only some requests of an application fail, because Kubernetes takes
- * longer to exclude a lost replica than most faults last. An application that fails completely has
- * no replica to fail over to, so the fault is not prolonged for it.
+ * longer to exclude a lost replica than most faults last.
  */
 export const waitForFailover = (
   measurement: Measurement,
   victims: readonly string[],
-  limitEndMs: number,
+  untilMs: number,
   signal: AbortSignal,
 ): Promise<void> =>
   waitWhile(
     'Services to exclude the lost replicas',
     () => listOutages(measurement, victims).some(({ isPartial }) => isPartial),
-    limitEndMs + recentWindowMs,
+    untilMs,
     signal,
   )
+
+/**
+ * Keeps lost nodes away while requests of an application fail, also beyond its limit, so that the
+ * report has the true length of a slow failover. An application that was only on these nodes gets
+ * no more than its limit: it is down, and its users are waiting.
+ */
+export const waitForSlowFailover = (
+  measurement: Measurement,
+  { victims, applications }: Pick<FaultRecord, 'victims' | 'applications'>,
+  { lostMs, untilMs }: { lostMs: number; untilMs: number },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { facts = [], limitMs = 0 } = applications ?? {}
+  const strandedUrls = facts
+    .filter((application) => dependsOnMachines(application, victims))
+    .map(({ url }) => url)
+
+  const mayRecover = ({ url, isPartial }: Outage): boolean =>
+    isPartial || !strandedUrls.includes(url) || monotonicMs() < lostMs + getFailoverWaitMs(limitMs)
+
+  return waitWhile(
+    'the probed applications to fail over',
+    () => listOutages(measurement, victims).some(mayRecover),
+    untilMs,
+    signal,
+  )
+}
 
 /** Continues to measure after the revert until all applications respond. */
 export const waitForApplicationRecovery = (

@@ -18,13 +18,16 @@ const podClients: readonly string[] = [
 const isFailure = (sample: Sample): boolean => !sample.ok && !sample.void
 
 /** The clients with a limit, except the main one: the fault's prediction says how long it needs. */
-const listOtherLimits = ({ limits = {}, planned }: FaultRecord): [string, number][] =>
+const listOtherLimits = ({
+  limits = {},
+  planned,
+}: Pick<FaultRecord, 'limits' | 'planned'>): [string, number][] =>
   Object.entries(limits).flatMap(([client, { ms }]): [string, number][] =>
     ms === null || client === planned.predicted.probe ? [] : [[client, ms]],
   )
 
 /** How much longer than planned a fault stays active at most, because of `waitForClientFailover`. */
-export const getMaxClientWaitMs = (record: FaultRecord): number =>
+export const getMaxClientWaitMs = (record: Pick<FaultRecord, 'limits' | 'planned'>): number =>
   record.planned.predicted.repeats ? 0 : Math.max(0, ...listOtherLimits(record).map(([, ms]) => ms))
 
 /** Whether a client has failed recently, and may still recover within its limit. */

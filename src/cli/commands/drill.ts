@@ -15,7 +15,11 @@ export const drill = defineCommand({
   flags: [
     { flags: '--list', about: 'List the faults and the predicted outage of each; inject nothing' },
     { flags: '--dry-run', about: 'Like --list, but fail if the drill would be refused' },
-    { flags: '--quick', about: 'Only a few faults of each kind; takes some minutes' },
+    {
+      flags: '--quick',
+      about:
+        'Only a few faults of each kind, and with --probe the loss of a node with a replica; takes some minutes',
+    },
     {
       flags: '--only <faults>',
       about:
@@ -38,7 +42,7 @@ export const drill = defineCommand({
     {
       flags: '--max-application-outage <seconds>',
       about:
-        'A longer outage of a probed application fails; default 60 with --kubeconfig, otherwise calculated',
+        'A longer outage of a probed application fails; default: the time that Kubernetes needs, with --kubeconfig 60, or 82 if a control plane is lost',
       kind: 'seconds',
     },
     { flags: '--zone <name>', about: 'Limit faults of whole zones to this zone' },

@@ -1,11 +1,15 @@
 import { looksLikeLoopback } from '../../base/host.js'
+import { getTiming } from '../../config/timing.js'
 import { listVictimCandidates } from '../../drill/faults/host-safety.js'
 import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
 import { describeSingleServer } from '../../drill/faults/single-server.js'
-import type { DrillPlan } from '../../drill/plan-drill.js'
-import { formatMs } from '../../drill/report/format.js'
+import { getMaxNodeLossMs, isNodeLoss } from '../../drill/node-loss.js'
+import { createLimits, type OutageLimits } from '../../drill/outage-limits.js'
+import { type DrillPlan, listReplicaLosses } from '../../drill/plan-drill.js'
+import { formatMs, joinWithAnd } from '../../drill/report/format.js'
 import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
+import { getMaxClientWaitMs } from '../../drill/wait-for-clients.js'
 import { getMaxHoldMs } from '../../drill/wait-for-outage-end.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { DrillPreview } from '../../operate/commands/drill-request.js'
@@ -13,13 +17,34 @@ import { formatTable } from '../output/table.js'
 import { renderFaultImpacts } from './fault-impacts.js'
 
 type Step = DrillPlan['steps'][number]
-type Details = Pick<DrillPreview, 'impacts' | 'namespace' | 'probeImage'>
+type Details = Pick<DrillPreview, 'impacts' | 'namespace' | 'probeImage'> & {
+  limits?: OutageLimits
+}
 
 const describeOutage = ({ spec, planned: { predicted } }: Step): string => {
   if (spec.victim === 'nothing' || predicted.worstMs === 0) return 'none'
   if (predicted.unknown) return formatPredictedOutage(predicted)
 
   return predicted.worstMs === null ? 'until the revert' : `up to ${formatMs(predicted.worstMs)}`
+}
+
+const getMaxActiveMs = (cluster: Cluster, step: Step, limits: OutageLimits = {}): number => {
+  const { spec, planned, allowedVictims } = step
+  const victims = listVictimCandidates(spec, cluster).filter(
+    ({ name }) => allowedVictims?.flat().includes(name) ?? true,
+  )
+
+  const holdMs = getMaxHoldMs(spec.holdMs, planned.predicted)
+  if (!isNodeLoss(spec, victims, cluster)) return holdMs
+
+  const clientLimits = createLimits(cluster, limits).limitClients(spec, victims)
+  const applicationLimitMs = limits.maxApplicationOutageMs ?? planned.predicted.worstMs ?? 0
+
+  return Math.max(
+    holdMs,
+    spec.holdMs + getMaxClientWaitMs({ planned, limits: clientLimits }),
+    getMaxNodeLossMs(getTiming(cluster), applicationLimitMs),
+  )
 }
 
 /** Lists everything that a drill creates for its duration. */
@@ -86,9 +111,10 @@ const renderPowerWarning = (cluster: Cluster, steps: readonly Step[]): string[] 
 /** Describes what a drill will do to existing hosts and their users, before the user confirms. */
 export const renderDrillWarning = (
   cluster: Cluster,
-  { steps, leftOut, risks }: DrillPlan,
+  plan: DrillPlan,
   details: Details = {},
 ): string[] => {
+  const { steps, leftOut, risks } = plan
   const distinctSteps = [
     ...new Map(steps.map((step) => [`${step.spec.id} ${step.planned.role}`, step])).values(),
   ]
@@ -103,11 +129,11 @@ export const renderDrillWarning = (
     .map(({ name, address }) => `${name} ${address}`)
 
   const rows = distinctSteps.map((step) => {
-    const { spec, planned } = step
+    const { spec, planned, replicaLoss } = step
     return [
       spec.id,
-      planned.role,
-      formatMs(getMaxHoldMs(spec.holdMs, planned.predicted)),
+      replicaLoss?.machine ?? planned.role,
+      formatMs(getMaxActiveMs(cluster, step, details.limits)),
       describeOutage(step),
     ]
   })
@@ -127,6 +153,10 @@ export const renderDrillWarning = (
     machines.length > 0
       ? `This drill injects faults on these hosts: ${machines.join(', ')}`
       : 'This drill injects no fault on any host.',
+    ...listReplicaLosses(plan).map(
+      ({ machine, applications }) =>
+        `To test ${joinWithAnd(applications)}, it turns off ${machine}.`,
+    ),
     ...(unboundedFaults.length > 0
       ? [
           `Expect an outage for users until these faults are reverted: ${unboundedFaults.join(', ')}`,

@@ -13,12 +13,13 @@ import type { Fleet } from '../../machine/fleet.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import { ApiServerPool } from '../../observe/api-server-pool.js'
+import { createClusterQueries } from '../cluster-queries.js'
 import { readComputerFacts } from '../computer-facts.js'
 import type { DrillEnvironment } from '../environment.js'
 import { openFault } from '../faults/inject/open-fault.js'
 import { findLocalMachines } from '../faults/local-machines.js'
 import { createApiServerSource } from '../final-state.js'
-import { createLimits, defaultApplicationLimitMs, type OutageLimits } from '../outage-limits.js'
+import { createLimits, type OutageLimits } from '../outage-limits.js'
 import { selectSenders } from '../probes/application/from-pods.js'
 import { locateProbe } from '../probes/application/locate.js'
 import type { Probe } from '../probes/application/probe.js'
@@ -233,11 +234,12 @@ export const buildKubeconfigEnvironment = async (
     kernels: {},
     mayHold: [],
     notApplicable: setup.notApplicable,
-    applicationLimitMs: options.maxApplicationOutageMs ?? defaultApplicationLimitMs,
+    applicationLimitMs: options.maxApplicationOutageMs,
     readHostsState: async () => ({ localMachines }),
     suspendedMs,
     ...createLimits(cluster, options),
     ...createChecks(tracker, client),
+    ...createClusterQueries(new ApiServerPool([client])),
     markLost: (machines) => tracker.markLost(machines),
     followNodes: createFollowNodes(session, tracker, setup),
     measure: createMeasure(session, setup),

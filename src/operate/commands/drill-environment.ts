@@ -6,6 +6,7 @@ import { suspendedMs } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import { checkAfterRestart, checkCluster } from '../../check/run-checks.js'
 import { waitForChecks } from '../../check/wait.js'
+import { createClusterQueries } from '../../drill/cluster-queries.js'
 import { readComputerFacts } from '../../drill/computer-facts.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
 import { detectForeignVirtualIp } from '../../drill/faults/foreign-virtual-ip.js'
@@ -167,6 +168,7 @@ export const buildDrillEnvironment = async (
     ...createLimits(cluster, request, { dnsOnControlPlane: dns.isOnControlPlane }),
     applicationLimitMs: request.maxApplicationOutageMs,
     restoreDns: dns.restore,
+    ...createClusterQueries(connections.anyServer),
     check: (only) =>
       only ? checkCluster({ ...checkOptions, only }) : checkAfterRestart(checkOptions),
     waitForChecks: (deadlineMs, signal, toleratedChecks) => {

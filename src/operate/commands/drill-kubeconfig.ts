@@ -22,6 +22,7 @@ import { removeOrphanedObjects, requireNoOtherDrill } from '../../drill/kubeconf
 import { createReplacementSource } from '../../drill/kubeconfig/replacements.js'
 import { planDrill } from '../../drill/plan-drill.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
+import { readPlacement } from '../../drill/read-placement.js'
 import { withPower } from '../../drill/with-power.js'
 import { formatShellCommand } from '../../machine/process.js'
 import { type Problem, ProblemError, problemError } from '../../model/problem.js'
@@ -136,9 +137,12 @@ export const planKubeconfigFaults = (
     const environment = await openEnvironment(source, target, request)
     const { cluster, predict, probeImage, namespace } = environment
     const hostsState = { ...(await environment.readHostsState?.()), hasPowerSwitch: true }
-    const plan = planDrill(cluster, false, request.select, predict, {}, hostsState)
 
     const { client } = await target.getSession()
+    const probes = parseProbes(request.probes)
+    const placement = await readPlacement(client, cluster, probes, request.signal)
+    const plan = planDrill(cluster, false, request.select, predict, {}, hostsState, placement)
+
     const impacts = await predictFaultImpacts(plan, client, request.signal)
     return { cluster, lab: false, plan, impacts, probeImage, namespace }
   })

@@ -80,6 +80,7 @@ export const prepareRun = async (
       directory,
       quorate: packageVersion,
       select,
+      confirmedLosses: request.confirmedLosses,
       command,
       seed,
       force,

@@ -5,6 +5,7 @@ import type { FaultImpacts } from '../../drill/fault-impacts.js'
 import type { PowerSwitch } from '../../drill/faults/power/power-switch.js'
 import type { OutageLimits } from '../../drill/outage-limits.js'
 import type { DrillPlan, DrillSelection } from '../../drill/plan-drill.js'
+import type { ReplicaLoss } from '../../drill/replica-losses.js'
 import type { ReportFiles } from '../../drill/write-reports.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { ChangeOptions, ProbeOptions } from '../options.js'
@@ -22,6 +23,8 @@ export interface DrillRequest extends ChangeOptions, ProbeOptions, PowerOptions,
   seed?: number
   /** The cluster name, as the user typed it to confirm. Required for hosts. */
   confirm?: string
+  /** On hosts: the nodes that the confirmation named as the ones to lose for the probes. */
+  confirmedLosses?: readonly ReplicaLoss[]
   force?: boolean
   /** Run directory of an earlier drill. */
   compare?: string

@@ -8,6 +8,9 @@ import { findLocalHosts } from '../../drill/faults/local-machines.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { createPredictor } from '../../drill/outage-limits.js'
 import { type DrillSelection, planDrill } from '../../drill/plan-drill.js'
+import type { Placement } from '../../drill/plan-replica-losses.js'
+import { parseProbes } from '../../drill/probes/application/probe.js'
+import { readPlacement } from '../../drill/read-placement.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { findRunningTarget, withSession } from '../access/find-target.js'
 import { getCurrentAccess, openSession } from '../access/session.js'
@@ -112,32 +115,29 @@ export const planFaults = async (
   try {
     const cluster = await detectForeignVirtualIp(scope.cluster, scope.fleet)
     const hasPowerSwitch = !lab && options.powerSwitch !== undefined
-    const makePlan = (localMachines: string[]): DrillPreview['plan'] =>
-      planDrill(
-        cluster,
-        lab,
-        select,
-        createPredictor(cluster, options),
-        {},
-        { ...now, hasPowerSwitch, localMachines },
-      )
+    const predict = createPredictor(cluster, options)
+    const makePlan = (localMachines: string[], placement?: Placement): DrillPreview['plan'] => {
+      const hostsState = { ...now, hasPowerSwitch, localMachines }
+      return planDrill(cluster, lab, select, predict, {}, hostsState, placement)
+    }
 
-    // Only a plan that takes machines away needs more facts from the cluster.
+    // Only a plan that takes machines away, or may do so for a probe, needs more facts.
     const draft = makePlan([])
-    if (!draft.steps.some(({ allowedVictims }) => allowedVictims))
+    const probes = parseProbes(options.probes)
+    if (probes.length === 0 && !draft.steps.some(({ allowedVictims }) => allowedVictims))
       return { cluster, lab, plan: draft }
 
-    const plan = makePlan(await findLocalHosts(scope))
-    const impacts = await withSession(
-      createTarget(target.cluster, 'hosts'),
-      options,
-      async (session) => {
-        const { connections } = await getCurrentAccess(session)
-        return predictFaultImpacts(plan, connections.endpoint, options.signal)
-      },
-    )
+    const localMachines = lab ? [] : await findLocalHosts(scope)
+    const sessionTarget = createTarget(target.cluster, target.state.providerName)
 
-    return { cluster, lab, plan, impacts }
+    return await withSession(sessionTarget, options, async (session) => {
+      const { endpoint } = (await getCurrentAccess(session)).connections
+      const placement = await readPlacement(endpoint, cluster, probes, options.signal)
+      const plan = makePlan(localMachines, placement)
+      const impacts = await predictFaultImpacts(plan, endpoint, options.signal)
+
+      return { cluster, lab, plan, impacts }
+    })
   } finally {
     await scope.fleet.close()
   }

@@ -28,6 +28,8 @@ export interface FakeFaultEffects {
    * until the revert.
    */
   application?: { outageMs: number; every?: number }
+  /** Time from the injection until the Node is not ready. */
+  reactionMs?: number
   failingChecks?: readonly string[]
   onInject?: () => void
 }
@@ -58,6 +60,7 @@ export class FakeEnvironment implements DrillEnvironment {
   /** The probed application, and why it is not ready. */
   application: ApplicationFacts | undefined
   notReady: string | undefined
+  objects = {}
   #applicationOutages: { fromMs: number; toMs: number; every: number }[] = []
   #sink: MeasurementSink | undefined
   #outages: { fromMs: number; toMs: number }[] = []
@@ -314,6 +317,15 @@ export class FakeEnvironment implements DrillEnvironment {
 
   limitClients(): ReturnType<DrillEnvironment['limitClients']> {
     return { 'new connection': { ms: 150, because: 'fixed' } }
+  }
+
+  async isNodeReady(): Promise<boolean> {
+    const { brokenMs = Number.POSITIVE_INFINITY, script } = this.#open ?? {}
+    return monotonicMs() < brokenMs + (script?.reactionMs ?? 0)
+  }
+
+  async readObjects(): ReturnType<DrillEnvironment['readObjects']> {
+    return this.objects
   }
 
   #runChecks(): CheckResult[] {
