@@ -50,9 +50,14 @@ const etcdAreas = ['etcd', 'control-plane']
 const nodeAreas = [...etcdAreas, 'nodes', 'dns', 'workload']
 const balancerAreas = ['balancer', 'virtual-ip', 'endpoint']
 
-const nodeComponents: readonly Component[] = [
+const listNodeComponents = ({ network }: Cluster): Component[] => [
   {
-    ...defineService('containerd', nodeAreas, [cniConfigPath]),
+    // After a change to another network plugin, the file of `routed` is missing on purpose.
+    ...defineService(
+      'containerd',
+      nodeAreas,
+      network.plugin.kind === 'routed' ? [cniConfigPath] : [],
+    ),
     dataDirectory: '/var/lib/containerd',
   },
   {
@@ -73,7 +78,7 @@ export const listComponents = (cluster: Cluster, machine: MachineSpec): Componen
   const components: Component[] = []
 
   if (isNode({ roles })) {
-    components.push(...nodeComponents)
+    components.push(...listNodeComponents(cluster))
   }
 
   if (roles.includes('etcd')) {
