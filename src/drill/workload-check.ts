@@ -11,6 +11,7 @@ import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import {
   getApplicationName,
   getApplicationRef,
+  isMirrorPod,
   isPodTerminating,
   type Pod,
   podName,
@@ -36,7 +37,8 @@ const toNodeState = ({ status }: Node): NodeState => ({
 })
 
 const toReplica = (pod: Pod): Replica | undefined => {
-  if (isPodTerminating(pod) || pod.metadata.namespace?.startsWith('quorate-drill')) return undefined
+  const { namespace } = pod.metadata
+  if (isPodTerminating(pod) || namespace?.startsWith('quorate-drill')) return undefined
 
   return {
     name: podName(pod),
@@ -50,14 +52,22 @@ const toReplica = (pod: Pod): Replica | undefined => {
   }
 }
 
-const readSnapshot = async (client: KubernetesClient): Promise<WorkloadSnapshot> => {
+/** The status of such a pod can lag by a minute. With SSH, other checks ask its component. */
+const isComponentPod = (pod: Pod): boolean =>
+  isMirrorPod(pod) && pod.metadata.namespace === 'kube-system'
+
+const readSnapshot = async (
+  client: KubernetesClient,
+  includesComponents: boolean,
+): Promise<WorkloadSnapshot> => {
   const { items: nodes } = await client.list<Node>('/api/v1/nodes', { deadlineMs })
 
   const fieldSelector = 'spec.restartPolicy=Always,status.phase!=Succeeded,status.phase!=Failed'
   const { items } = await client.list<Replica | undefined>('/api/v1/pods', {
     deadlineMs,
     fieldSelector,
-    transform: toReplica,
+    transform: (pod: Pod) =>
+      includesComponents || !isComponentPod(pod) ? toReplica(pod) : undefined,
   })
 
   return {
@@ -102,11 +112,12 @@ export const withWorkloadCheck = (
   client: KubernetesClient,
 ): DrillEnvironment => {
   const check = { id: 'workloads/recovered', claim: 'every workload has its ready replicas back' }
+  const isApiOnly = environment.cluster.observed?.apiOnly === true
   let baseline: WorkloadSnapshot = { replicas: [], nodes: new Map() }
 
   const checkWorkloads = async (): Promise<CheckResult[]> => {
     try {
-      const snapshot = await readSnapshot(client)
+      const snapshot = await readSnapshot(client, isApiOnly)
       const failures = await listMissingReplicas(baseline, snapshot, (owner) =>
         readWantedReplicas(client, owner),
       )

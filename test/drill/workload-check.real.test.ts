@@ -25,8 +25,8 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('the workloads of a real AP
   const reboot = (bootID: string) =>
     server.client.patch('/api/v1/nodes/w-1/status', { status: { nodeInfo: { bootID } } })
 
-  const startCheck = async () => {
-    const environment = withWorkloadCheck({ check: async () => [] }, server.client)
+  const startCheck = async (cluster = {}) => {
+    const environment = withWorkloadCheck({ cluster, check: async () => [] }, server.client)
     const check = async () => {
       const [{ verdict, evidence }] = await environment.check()
       return verdict === 'True' ? verdict : `${verdict}: ${evidence}`
@@ -75,6 +75,27 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('the workloads of a real AP
     expect(await check()).toContain('has 0 of its 1 ready replicas')
     await remove(path)
     expect(await check()).toBe('True')
+  })
+
+  it('a pod of the control plane counts only if the drill has no SSH', async () => {
+    const annotations = { 'kubernetes.io/config.mirror': 'hash' }
+    const path = '/api/v1/namespaces/kube-system/pods/etcd/status'
+    const setReady = (status: string) =>
+      server.client.patch(path, { status: { conditions: [{ type: 'Ready', status }] } })
+
+    const metadata = { name: 'etcd', namespace: 'kube-system', annotations }
+    await create('v1', 'Pod', metadata, { nodeName: 'w-1', containers })
+    await setReady('True')
+    const [withSsh, apiOnly] = [
+      await startCheck(),
+      await startCheck({ observed: { apiOnly: true } }),
+    ]
+
+    await setReady('False')
+    expect([await withSsh(), await apiOnly()]).toEqual([
+      'True',
+      'False: pod kube-system/etcd is not ready',
+    ])
   })
 
   it('an owner whose kind was removed needs no pods', async () => {

@@ -1,4 +1,5 @@
 import { nameRequests } from '../../drill/report/client-names.js'
+import { joinWithAnd } from '../../drill/report/format.js'
 import type { Event } from '../../model/event.js'
 import { renderVerdictLabel, renderVerdictSign } from '../draw/fault-verdict.js'
 import { formatElapsed } from '../duration.js'
@@ -52,7 +53,7 @@ const describeOtherOutages = ({ others = [] }: FaultDone): string => {
     .map(({ probe, spanMs }) => `${nameRequests(probe).many} for ${formatElapsed(spanMs)}`)
   if (others.length > listed.length) listed.push(`${others.length - listed.length} more`)
 
-  return `other clients failed: ${listed.join(', ')}`
+  return `other clients failed: ${joinWithAnd(listed)}`
 }
 
 /**

@@ -35,7 +35,7 @@ it('says whose requests have not failed, and whose have', () => {
 
   expect(render({ probe: 'pod to Service to pod', others })).toEqual([
     '+ 2/3 Fault  no request between pods failed  pass',
-    '    other clients failed: new API connections for 40 s, API writes for 41 s',
+    '    other clients failed: new API connections for 40 s and API writes for 41 s',
   ])
 })
 
