@@ -65,7 +65,7 @@ export const findMissingHit = (
 
     return {
       because:
-        'no Service tells which pods serve it, so probe its Service too, or lose each node in turn',
+        'its pods are unknown, and not every node was lost; a probe of its Service needs only one',
       command: formatCommand(setup, []),
     }
   }
