@@ -87,16 +87,17 @@ describe('a cluster with an application', () => {
     await sql(`insert into orders values ('${id}')`)
   })
 
-  it('survives the quick drill, and the application keeps responding', async () => {
+  it('survives the quick drill, which loses a replica of each application', async () => {
     const report = await drill('--quick')
-    expectFaultsVerified(
-      report,
-      quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
-    )
+    expectFaultsVerified(report, [
+      ...quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
+      'worker-power',
+      'worker-power',
+    ])
 
     const [web, db] = report.applications
     expect(web, web.says).toMatchObject({ service: 'shop/web', verdict: 'pass', weaknesses: [] })
-    expect(db, db.says).toMatchObject({ service: 'shop/db', verdict: 'pass' })
+    expect(db, db.says).toMatchObject({ service: 'shop/db', says: 'failed in worker-power' })
     expect(listKinds(db.weaknesses)).toEqual(['one-replica', 'local-volume'])
     await expectWorking()
   })
@@ -107,6 +108,7 @@ describe('a cluster with an application', () => {
 
     const [web, db] = report.faults.find(({ id }) => id === 'zone-power').applications
     expect(web.verdict, web.says).toBe('pass')
+    expect(report.applications[0]).toMatchObject({ verdict: 'not-evaluated', notHit: {} })
     expect([db.verdict, listKinds(db.causes)], db.says).toEqual([
       'fail',
       ['one-replica', 'local-volume'],

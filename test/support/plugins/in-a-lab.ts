@@ -129,7 +129,7 @@ export const testExampleInLab = async (plugin: Plugin) => {
     expect(JSON.parse((await ok('up', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
   })
 
-  it('survives the quick drill, and the application keeps responding', async () => {
+  it('survives the quick drill, and the application the loss of a replica', async () => {
     const { exit, out, err } = await run(
       'drill',
       file,
@@ -144,10 +144,10 @@ export const testExampleInLab = async (plugin: Plugin) => {
     expect([0, 4], err).toContain(exit)
 
     const report = JSON.parse(out)
-    expectFaultsVerified(
-      report,
-      quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
-    )
+    expectFaultsVerified(report, [
+      ...quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
+      'worker-power',
+    ])
     expect(report.applications[0], report.applications[0].says).toMatchObject({ verdict: 'pass' })
     await expectWorking()
   })

@@ -1,10 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../../../src/config/init.js'
+import { createClusterQueries } from '../../../../src/drill/cluster-queries.js'
 import { locateProbe } from '../../../../src/drill/probes/application/locate.js'
 import { parseProbes } from '../../../../src/drill/probes/application/probe.js'
 import { explainApplicationNotReady } from '../../../../src/drill/probes/application/readiness.js'
 import { observeApplication } from '../../../../src/drill/probes/application/replicas.js'
 import { findWeaknesses } from '../../../../src/drill/report/application-causes.js'
+import { ApiServerPool } from '../../../../src/observe/api-server-pool.js'
 import { ApiServer, apiServerBinary } from '../../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
 
@@ -210,6 +212,24 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         explainApplicationNotReady(halfReady, web, successfulSeries, true),
         explainApplicationNotReady(halfReady, halfReady, successfulSeries, true),
       ]).toEqual([expect.stringContaining('new-0'), undefined])
+    })
+
+    it('sees that Kubernetes has marked a Node as not ready, or has deleted it', async () => {
+      const { isNodeReady } = createClusterQueries(new ApiServerPool([server.client]))
+      const isReady = () => isNodeReady('lost', new AbortController().signal)
+      const setReady = (status) =>
+        server.client.patch('/api/v1/nodes/lost/status', {
+          status: { conditions: [{ type: 'Ready', status }] },
+        })
+
+      expect(await isReady()).toBe(false)
+
+      await create('Node', 'lost', {}, {})
+      await setReady('True')
+      expect(await isReady()).toBe(true)
+
+      await setReady('Unknown')
+      expect(await isReady()).toBe(false)
     })
   },
 )
