@@ -2,7 +2,7 @@
 // prediction are also compared with that, in report/verdict.ts.
 
 import { reconnectMs } from './client-limits.js'
-import { maxResultDelayMs } from './probes/clients/protocol.js'
+import { defaultDeadlines, maxResultDelayMs } from './probes/clients/protocol.js'
 import { findOutageWindows, measureSeries, type PhaseTimes } from './probes/measure.js'
 import type { Series } from './probes/samples.js'
 import type { FaultRecord } from './record.js'
@@ -27,15 +27,27 @@ export const selectClientSeries = (
   return unaffected.length > 0 || losesVictims ? unaffected : series
 }
 
-/** Whether an outage had not ended at `atMs`, and was too old to be a request that hung by chance. */
-const isFailingAt = ({ samples, intervalMs }: Series, atMs: number): boolean =>
-  findOutageWindows(samples).some(
-    ({ fromMs, toMs = atMs }) => fromMs < atMs - maxResultDelayMs && toMs + intervalMs >= atMs,
+/**
+ * Whether the drill saw a client fail when it reverted the fault. That excludes a request that was
+ * still running, and a new outage soon after an earlier one.
+ */
+const isFailingAt = ({ samples, intervalMs }: Series, atMs: number): boolean => {
+  const [recentMs, knownMs] = [atMs - maxResultDelayMs, atMs - defaultDeadlines.totalMs]
+  const hasRecentFailure = samples.some(
+    (sample) => !sample.ok && !sample.void && sample.atMs >= recentMs && sample.atMs < knownMs,
+  )
+  const hasOpenOutage = findOutageWindows(samples).some(
+    ({ fromMs, toMs = atMs }) => fromMs < recentMs && toMs + intervalMs >= atMs,
   )
 
+  return hasRecentFailure && hasOpenOutage
+}
+
+/** The measurement ends after a success, so only the requests that ran then may have failed. */
 const checkRecovery = (series: Series, { toMs }: PhaseTimes): Reason | undefined => {
-  const lastSample = series.samples.findLast((sample) => !sample.void)
-  if (lastSample?.ok !== false || !isFailingAt(series, toMs)) return undefined
+  const samples = series.samples.filter((sample) => !sample.void)
+  const firstFailure = samples[samples.findLastIndex(({ ok }) => ok) + 1]
+  if (!firstFailure || firstFailure.atMs >= toMs - maxResultDelayMs) return undefined
 
   const client = series.probe
   return { kind: 'service-never-returned', says: `${client}: service did not recover`, client }

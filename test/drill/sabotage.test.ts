@@ -97,6 +97,15 @@ describe('ordinary events', () => {
     await expectPass(recording)
   })
 
+  it('a slow client fails again at the revert, soon after it has recovered', async () => {
+    const recording = await readAs('apiserver-stop')
+    prolong(recording, 16_000, 3000)
+    const { brokenMs, healedMs, toMs } = recording.record.moments
+    failRequests(recording, 'scheduler at work', brokenMs, healedMs - 5000)
+    failRequests(recording, 'scheduler at work', healedMs, toMs)
+    await expectPass(recording)
+  })
+
   it('the only senders of a client lose their power', async () => {
     const recording = await readAs('worker-freeze', 'built', 'w-1')
     for (const series of recording.series.filter(({ probe }) => probe === 'DNS')) {

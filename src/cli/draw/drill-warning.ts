@@ -34,17 +34,15 @@ const getMaxActiveMs = (cluster: Cluster, step: Step, limits: OutageLimits = {})
     ({ name }) => allowedVictims?.flat().includes(name) ?? true,
   )
 
-  const holdMs = getMaxHoldMs(spec.holdMs, planned.predicted)
+  const clientLimits = createLimits(cluster, limits).limitClients(spec, victims)
+  const holdMs = Math.max(
+    getMaxHoldMs(spec.holdMs, planned.predicted),
+    spec.holdMs + getMaxClientWaitMs({ planned, limits: clientLimits }),
+  )
   if (!isNodeLoss(spec, victims, cluster)) return holdMs
 
-  const clientLimits = createLimits(cluster, limits).limitClients(spec, victims)
   const applicationLimitMs = limits.maxApplicationOutageMs ?? planned.predicted.worstMs ?? 0
-
-  return Math.max(
-    holdMs,
-    spec.holdMs + getMaxClientWaitMs({ planned, limits: clientLimits }),
-    getMaxNodeLossMs(getTiming(cluster), applicationLimitMs),
-  )
+  return Math.max(holdMs, getMaxNodeLossMs(getTiming(cluster), applicationLimitMs))
 }
 
 /** Lists everything that a drill creates for its duration. */

@@ -246,7 +246,7 @@ describe('quorate drill', () => {
       operations: { ...fakeDrill(buildResult()), ...onHosts },
     })
 
-    expect(err).toMatch(/etcd-leader-kill +etcd leader +8.00 s +up to /)
+    expect(err).toMatch(/etcd-leader-kill +etcd leader +41.8 s +up to /)
     expect(err).toMatch(/probe-path-cut +nothing +5.00 s +none/)
     expect(err).toMatch(/--lose-quorum: quorum-lost/)
 
