@@ -62,20 +62,6 @@ beforeAll(async () => {
   )
 })
 
-it('names the node with a replica that takes no other workload down', async () => {
-  for (const node of ['m-1', 'm-2']) {
-    await kubectl(`run on-${node} --image nginx:stable --overrides {"spec":{"nodeName":"${node}"}}`)
-  }
-  await kubectl('wait --for condition=Ready pod/on-m-1 pod/on-m-2 --timeout=60s')
-
-  const { exit, err } = await drill('--quick')
-  console.log(err)
-
-  expect(exit, err).toBe(2)
-  expect(err).toContain('To test http://web.default.svc/, it turns off m-3.')
-  expect(power.calls).toEqual([])
-})
-
 it('passes an application whose lost node also led the controller manager', async () => {
   const { exit, out, err } = await drill(
     '--only',
@@ -94,4 +80,24 @@ it('passes an application whose lost node also led the controller manager', asyn
   expect(applications).toMatchObject([{ verdict: 'pass' }])
   expect(result).toMatchObject({ hit: true, limitMs: 81_900 })
   expect(result.measured[0].spanMs).toBeGreaterThan(60_000)
+})
+
+it('names the node with a replica that takes no other workload down', async () => {
+  for (const node of ['m-1', 'm-2']) {
+    await kubectl(`run on-${node} --image nginx:stable --overrides {"spec":{"nodeName":"${node}"}}`)
+  }
+  await kubectl('wait --for condition=Ready pod/on-m-1 pod/on-m-2 --timeout=60s')
+
+  // The prediction counts ready mirror pods, and a kubelet can take over a minute to report them.
+  const countMirrorPods = async () =>
+    (await kubectl('-n kube-system get pods -l tier=control-plane')).match(/ 1\/1 /g)?.length
+  await expect.poll(countMirrorPods, { interval: 5000, timeout: 180_000 }).toBe(12)
+
+  power.calls.length = 0
+  const { exit, err } = await drill('--quick')
+  console.log(err)
+
+  expect(exit, err).toBe(2)
+  expect(err).toContain('To test http://web.default.svc/, it turns off m-3.')
+  expect(power.calls).toEqual([])
 })
