@@ -173,9 +173,6 @@ const replaceReplica = async (
   return obstacle
 }
 
-export const warnOfKeptNameServers = ({ emit }: StepContext, obstacle: string): void =>
-  emit({ type: 'note', level: 'warning', text: `CoreDNS keeps its name servers: ${obstacle}` })
-
 /**
  * Replaces the replicas whose name servers are outdated, as far as that is safe, and returns how
  * many. Throws coredns-not-updated if a replacement does not become ready.
@@ -191,7 +188,8 @@ export const replaceOutdatedReplicas = async (ctx: StepContext): Promise<number>
 
     const obstacle = await replaceReplica(ctx, replacement)
     if (obstacle) {
-      warnOfKeptNameServers(ctx, obstacle)
+      const text = `CoreDNS keeps its name servers: ${obstacle}`
+      ctx.emit({ type: 'note', level: 'warning', text })
       break
     }
     count++
