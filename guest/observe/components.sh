@@ -36,9 +36,8 @@ report_process() {
 # containerd keeps running if its plugin for Kubernetes fails to load. That plugin watches the CNI
 # directory, so the log is read only if the process watches nothing.
 report_plugin_error() {
-  for descriptor in $(find "/proc/$1/fd" -lname '*inotify*' -printf '%f\n'); do
-    ! grep -q '^inotify wd' "/proc/$1/fdinfo/$descriptor" || return 0
-  done
+  find "/proc/$1/fd" -lname '*inotify*' -printf "/proc/$1/fdinfo/%f\n" |
+    xargs -r cat | grep -q '^inotify wd' && return 0
   line=$(
     timeout 5 journalctl --quiet --no-pager --boot --output=cat "_PID=$1" | head -n 400 |
       grep -m 1 -E 'failed to load plugin.*containerd\.(cri|grpc\.v1\.cri)'
