@@ -28,6 +28,16 @@ const adviseOnHostKey = async (paths: LabPaths, machine: string): Promise<string
     : `restore the host key of ${machine}: ${formatInstall(original, installed)}`
 }
 
+/** The recorded process is systemd-nspawn, which runs outside the machine. Its child is systemd. */
+const findInitPid = async (pidFile: string): Promise<string | undefined> => {
+  const nspawn = await readRunningProcess(pidFile)
+  if (!nspawn) return undefined
+
+  const path = `/proc/${nspawn.pid}/task/${nspawn.pid}/children`
+  const children = await readFile(path, 'utf8').catch(fallBackTo(''))
+  return /\d+/.exec(children)?.[0]
+}
+
 /** The hint for an SSH problem with this code. Undefined if its usual hint applies. */
 export const adviseLabRepair = async (
   paths: LabPaths,
@@ -45,8 +55,8 @@ export const adviseLabRepair = async (
       return `restore the lab's login on ${machine}: ${command}`
     }
     case problemCodes['ssh-port-closed']: {
-      const init = await readRunningProcess(pidFile)
-      return init && `start sshd on ${machine}: nsenter -t ${init.pid} -m -p systemctl restart ssh`
+      const pid = await findInitPid(pidFile)
+      return pid && `start sshd on ${machine}: nsenter -t ${pid} -m -p systemctl restart ssh`
     }
     default:
       return undefined

@@ -1,10 +1,12 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { getHostKeyPath } from '../../src/lab/keys.js'
 import { authorizedKeysPath, hostKeyPath } from '../../src/lab/machine-root.js'
+import { recordProcess } from '../../src/lab/owned-process.js'
 import { labPaths } from '../../src/lab/paths.js'
 import { adviseLabRepair } from '../../src/lab/ssh-repairs.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
@@ -37,6 +39,19 @@ it('restores the login', async () => {
 
   follow(await advise('ssh-login-refused'))
   expect(readFileSync(join(root, authorizedKeysPath), 'utf8')).toBe('public')
+})
+
+it('starts sshd in the child of the recorded process', async () => {
+  const { dir, pid: pidFile } = paths.machine('w-2')
+  mkdirSync(dir, { recursive: true })
+  const parent = spawn('sh', ['-c', 'exec 3<&0; cat <&3 & echo $!; wait'])
+  onTestFinished(() => void parent.stdin.end())
+
+  const [childPid] = await once(parent.stdout, 'data')
+  await recordProcess(pidFile, parent.pid)
+
+  const hint = await adviseLabRepair(paths, problemCodes['ssh-port-closed'], 'w-2')
+  expect(hint).toContain(`nsenter -t ${Number(childPid)} `)
 })
 
 it('leaves the usual hint to a machine that is off', async () => {
