@@ -40,6 +40,23 @@ local function is_hopeless(state, check, checks)
   return state.down > keep + (state.since_answer and 1000 / interval_ms or 0) and are_others_better(checks)
 end
 
+local function is_any_up(checks)
+  for _, check in pairs(checks) do
+    if check:get_stats().status:find('^UP') then return true end
+  end
+  return false
+end
+
+-- Sessions that were opened while all servers were down belong to the server's entry without a check, for as long as they last.
+-- That entry is left alone while it takes new connections.
+local function entries_with_sessions(name, checks)
+  local servers, entries = core.proxies['apiservers'].servers, {}
+  for _, entry in ipairs({ servers[name], is_any_up(checks) and servers[name .. '-unchecked'] or nil }) do
+    if (tonumber(entry:get_stats().scur) or 0) > 0 then table.insert(entries, entry) end
+  end
+  return entries
+end
+
 core.register_task(function()
   local states = {} -- of the servers that are down
   while true do
@@ -53,10 +70,10 @@ core.register_task(function()
       if state then
         state.down = result_of(check):find('L7OK') and 0 or state.down + 1
         state.since_answer = result_of(check):find('L7STS') and 0 or state.since_answer and state.since_answer + 1
-        if (tonumber(stats.scur) or 0) > 0 and is_hopeless(state, check, checks) then
+        for _, entry in ipairs(is_hopeless(state, check, checks) and entries_with_sessions(name, checks) or {}) do
           if not state.logged then core.Warning(('closing the sessions of %s, which is down'):format(name)) end
           state.logged = true
-          server:shut_sess()
+          entry:shut_sess()
         end
       end
     end

@@ -25,7 +25,7 @@ export const haproxyBackend = 'apiservers'
  * use its results.
  */
 export const haproxyChecks = 'readyz'
-/** Suffix for the second entry of a server without a check. */
+/** Suffix for the second entry of a server, without a check. shutdown-sessions.lua has it too. */
 export const uncheckedServerSuffix = '-unchecked'
 
 /**

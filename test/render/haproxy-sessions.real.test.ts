@@ -115,6 +115,21 @@ it('closes the sessions of a slow API server only if most others are ready', asy
   await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), waitOptions)
 })
 
+it('also closes the sessions that were opened while all servers were down', async () => {
+  const { ready, open, forTwiceTheLimit } = await withSessions()
+  ready.fill(false)
+  await forTwiceTheLimit()
+
+  const sessions = new Map([await open(), await open(), await open()])
+  const alive = () =>
+    [...sessions].flatMap(([name, { destroyed }]) => (destroyed ? [] : name)).sort()
+  await forTwiceTheLimit()
+  expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
+
+  ready.fill(true, 1)
+  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), waitOptions)
+})
+
 it('keeps the sessions of a server that passes a check now and then', async () => {
   const { servers, ready, responds, alive, failedChecks } = await withSessions({ timeoutMs: 800 })
 
