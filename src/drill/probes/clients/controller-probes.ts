@@ -1,6 +1,7 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
-import { fallBackTo } from '../../../base/trace.js'
+import { discardError, fallBackTo } from '../../../base/trace.js'
 import { RequestFailure, type TlsTarget } from './connect.js'
+import type { PlainResponse } from './http1.js'
 import type { Http2Client } from './http2.js'
 import { type ProbeObject, restrictedSecurityContext, setLabel } from './objects.js'
 import type { RequestClass } from './protocol.js'
@@ -52,8 +53,18 @@ export class ControllerProbes {
       ...(contentType ? { contentType } : {}),
     }
 
+    // The probe tests the controllers, not its connection. Two holders of the virtual IP reset that
+    // every second, which can coincide with every sample.
+    const untilMs = monotonicMs() + totalMs
+    const retryAfterReset = (error: unknown): Promise<PlainResponse> => {
+      if (!(error instanceof RequestFailure) || error.reason !== 'reset') throw error
+
+      discardError(error)
+      return client.call(request, untilMs)
+    }
+
     try {
-      const response = await client.call(request, monotonicMs() + totalMs)
+      const response = await client.call(request, untilMs).catch(retryAfterReset)
       if (response.status === 404 || response.status === 409) return undefined
       if (response.status > 299) throw new InconclusiveError(`HTTP ${response.status}`)
       return JSON.parse(response.body) as ProbeObject
