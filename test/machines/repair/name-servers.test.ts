@@ -66,7 +66,9 @@ const expectReplacement = async () => {
 
   const results = await lab.ssh(file, 'cp-1', 'systemctl stop client; sort -u /root/client.log')
   expect(results.trim()).toBe('ok')
-  for (const pod of before) expect(await listDnsPods()).not.toContain(pod)
+
+  // A pod that has ended stays listed until its kubelet has cleaned up.
+  for (const pod of before) await expect.poll(listDnsPods, { timeout: 30_000 }).not.toContain(pod)
   expect(await run('check', 0)).not.toContain('Q5703')
 }
 
