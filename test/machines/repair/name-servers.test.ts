@@ -148,5 +148,5 @@ it('check and up name a node that has lost its cache', async () => {
   await inSystem('delete', 'pod', '-l', 'app=cache', '--field-selector=spec.nodeName=w-2')
 
   expect(await run('check', 4)).toMatch(/w-2: 10.96.0.11 \(.*Q5704/)
-  expect(await run('up', 0)).toMatch(/w-2: 10.96.0.11 \(.*Q5704/)
+  expect(await run('up', 0)).toMatch(/Q5704 .*w-2: 10.96.0.11 \(/)
 })
