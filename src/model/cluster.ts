@@ -224,6 +224,7 @@ export const listMachinesWithRole = (cluster: Cluster, role: Role): MachineSpec[
 
 export const controlPlanes = (cluster: Cluster): MachineSpec[] =>
   listMachinesWithRole(cluster, 'control-plane')
+
 /**
  * The address for `quorate adopt`, among the machines with these names. Only a control plane has
  * the keys of the CAs, so one of them comes first.

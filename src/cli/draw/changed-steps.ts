@@ -5,10 +5,13 @@ import { plural } from '../../drill/report/format.js'
 import { formatMachineList } from './differences.js'
 import type { Style } from './topology.js'
 
-export interface ChangedStep {
+export interface FinishedStep {
   /** What the step has done, such as `started the load balancer`. */
   action: string
   machine?: string | undefined
+}
+
+export interface ChangedStep extends FinishedStep {
   /** How the cluster differed from its file before the step. */
   reason?: string | undefined
 }

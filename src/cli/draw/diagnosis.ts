@@ -7,21 +7,25 @@ import { plural } from '../../drill/report/format.js'
 import { shellQuote } from '../../machine/process.js'
 import { wrapLines } from '../help.js'
 import type { Palette } from '../style.js'
-import { formatLocation, groupFindings, hasSharedFiles, renderFindings } from './findings.js'
+import {
+  countFindings,
+  formatLocation,
+  groupFindings,
+  hasSharedFiles,
+  renderFindings,
+} from './findings.js'
 import { renderLiveDiagnosis } from './live-diagnosis.js'
 import { renderUnexamined } from './unexamined.js'
 
 const liveHint = 'The files leave questions open. For the whole cluster: quorate doctor --ssh HOST'
 
-/** Counts the entries that are printed, so a finding that several hosts share counts once. */
 const formatTotals = (diagnosis: Diagnosis): string => {
   const { findings, examined } = diagnosis
-  const entries = groupFindings(findings)
-  const errorCount = entries.filter(([first]) => first?.severity === 'error').length
+  const { errors, warnings } = countFindings(findings)
   const verdict =
-    entries.length === 0
+    findings.length === 0
       ? 'No findings'
-      : `${plural(errorCount, 'error')}, ${plural(entries.length - errorCount, 'warning')}`
+      : `${plural(errors, 'error')}, ${plural(warnings, 'warning')}`
   if (examined.length === 0) return `${verdict}.`
 
   const fileCount = hasSharedFiles(diagnosis)

@@ -4,6 +4,7 @@
 import { formatShellCommand } from '../../machine/process.js'
 import type { CheckResult } from '../../model/check.js'
 import type { ClientStats } from '../../model/event.js'
+import type { ApplyResult } from '../operations.js'
 import { padTo } from '../style.js'
 import { renderChecksCount, renderFailedChecks } from './checks.js'
 import { renderClientMeasurements } from './client-figures.js'
@@ -39,6 +40,20 @@ export const formatCommand = (words: string, file: string | undefined): string =
 export const formatKubectlCommand = (words: string, file: string | undefined): string => {
   const isDefault = file === undefined || file === 'cluster.yaml'
   return `${formatCommand(isDefault ? 'kubectl' : 'kubectl --file', file)} ${words}`
+}
+
+export const suggestStatus = (file: string | undefined): NextCommand => ({
+  command: formatCommand('status', file),
+  purpose: 'show the state of all machines',
+})
+
+/** The command that changes the machines which a run has skipped, if it has skipped any. */
+export const suggestApplyAgain = (
+  { place, leftOut }: Pick<ApplyResult, 'place' | 'leftOut'>,
+  file: string | undefined,
+): NextCommand[] => {
+  const command = formatCommand(place === 'lab' ? 'up' : 'apply', file)
+  return leftOut ? [{ command, purpose: 'when the skipped machines respond' }] : []
 }
 
 /** A longer command, such as one with a path, does not push the purposes of the others aside. */

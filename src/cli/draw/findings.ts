@@ -41,6 +41,16 @@ export const groupFindings = <T extends Omit<Finding, 'correction'>>(
   return [...groupBy(findings, getKey).values()]
 }
 
+/** Counts the entries that are printed, so a finding that several hosts share counts once. */
+export const countFindings = (
+  findings: readonly Omit<Finding, 'correction'>[],
+): { errors: number; warnings: number } => {
+  const entries = groupFindings(findings)
+  const errors = entries.filter(([first]) => first?.severity === 'error').length
+
+  return { errors, warnings: entries.length - errors }
+}
+
 const indent = (line: string): string => `  ${line}`
 
 const renderEntry = (

@@ -7,7 +7,7 @@ import { tooFewControlPlanes } from '../../doctor/live/placement.js'
 import { plural } from '../../drill/report/format.js'
 import { wrapLines } from '../help.js'
 import { truncateTo } from '../style.js'
-import { groupFindings, renderFindings } from './findings.js'
+import { countFindings, groupFindings, renderFindings } from './findings.js'
 import {
   formatImpactVerdict,
   type Layout,
@@ -70,16 +70,15 @@ const renderGaps = (diagnosis: LiveDiagnosis, layout: Layout, showAll: boolean):
   return omittedCount > 0 ? [...lines, `  and ${omittedCount} more (see --verbose)`] : lines
 }
 
-/** Counts as the entries are printed. "No findings" could be taken for a verdict on the cluster. */
+/** "No findings" could be taken for a verdict on the cluster. */
 const formatTotals = ({ findings, silenced }: Diagnosis): string[] => {
-  const entries = groupFindings(findings)
-  const errorCount = entries.filter(([first]) => first?.severity === 'error').length
+  const { errors, warnings } = countFindings(findings)
   const silencedCount = groupFindings(silenced).length
-  if (entries.length + silencedCount === 0) return []
+  if (findings.length + silencedCount === 0) return []
 
   const counts = [
-    plural(errorCount, 'error'),
-    plural(entries.length - errorCount, 'warning'),
+    plural(errors, 'error'),
+    plural(warnings, 'warning'),
     ...(silencedCount > 0 ? [`${silencedCount} silenced`] : []),
   ]
   return [`${counts.join(', ')}.`]

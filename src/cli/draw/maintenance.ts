@@ -4,7 +4,7 @@ import { plural } from '../../drill/report/format.js'
 import type { RebootResult } from '../../operate/commands/reboot.js'
 import { formatElapsed } from '../duration.js'
 import { formatMachineList } from './differences.js'
-import { formatCommand, renderEnding } from './ending.js'
+import { formatCommand, renderEnding, suggestStatus } from './ending.js'
 import type { Style } from './topology.js'
 
 export const renderRebootResult = (
@@ -16,9 +16,7 @@ export const renderRebootResult = (
     machines.length > 0
       ? `Rebooted ${formatMachineList(machines)}`
       : 'No machine was left to reboot'
-  const next = [
-    { command: formatCommand('status', file), purpose: 'show the state of all machines' },
-  ]
+  const next = [suggestStatus(file)]
 
   return renderEnding({ outcome, details: [formatElapsed(ms)], clients, checks, next }, style)
 }

@@ -3,7 +3,7 @@ import { plural } from '../../drill/report/format.js'
 import { hasVirtualIp } from '../../model/cluster.js'
 import type { ObservedCluster } from '../../operate/commands/observe.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
-import { groupFindings } from './findings.js'
+import { countFindings } from './findings.js'
 
 /**
  * Renders the result of `quorate adopt --observe`. `loginFlags` are the flags with which the hosts
@@ -26,10 +26,8 @@ export const renderObservedCluster = (
   const columnWidth = (column: number): number =>
     Math.max(...rows.map((row) => row[column]?.length ?? 0)) + 2
 
-  // Like doctor, count a finding that several hosts share once.
-  const entries = groupFindings(observed.findings)
-  const errors = entries.filter(([first]) => first?.severity === 'error').length
-  const doctorSummary = `doctor finds ${plural(errors, 'error')} and ${plural(entries.length - errors, 'warning')}.`
+  const { errors, warnings } = countFindings(observed.findings)
+  const doctorSummary = `doctor finds ${plural(errors, 'error')} and ${plural(warnings, 'warning')}.`
   const balancerNote = hasVirtualIp(cluster) ? ` (${cluster.balancer.replace('-', ' and ')})` : ''
 
   return [

@@ -4,7 +4,7 @@ import { keepsComponents } from '../../features/takeover/model.js'
 import { formatShellCommand } from '../../machine/process.js'
 import { formatElapsed } from '../duration.js'
 import type { ApplyResult } from '../operations.js'
-import { type ChangedStep, renderChangedSteps } from './changed-steps.js'
+import { type FinishedStep, renderChangedSteps } from './changed-steps.js'
 import { formatMachineList } from './differences.js'
 import {
   type Ending,
@@ -13,6 +13,7 @@ import {
   maxEndingLines,
   type NextCommand,
   renderEnding,
+  suggestApplyAgain,
 } from './ending.js'
 import { buildPlainMarks } from './marks.js'
 import { describeNeededSteps } from './plan.js'
@@ -33,7 +34,7 @@ export interface SummaryOptions {
   /** The cluster file as the user named it. */
   file: string | undefined
   /** What each step has done, by its id. */
-  steps: ReadonlyMap<string, Omit<ChangedStep, 'reason'>>
+  steps: ReadonlyMap<string, FinishedStep>
   verbose: boolean
   ending?: CommandEnding | undefined
 }
@@ -72,10 +73,7 @@ const listNextCommands = (result: ApplyResult, { file, ending }: SummaryOptions)
     purpose: 'for your own kubectl',
   }
 
-  const apply = formatCommand(result.place === 'lab' ? 'up' : 'apply', file)
-  const applyAgain = result.leftOut
-    ? [{ command: apply, purpose: 'when the skipped machines respond' }]
-    : []
+  const applyAgain = suggestApplyAgain(result, file)
 
   if (ending) {
     const commands = ending.next.map(([words, purpose]) => ({

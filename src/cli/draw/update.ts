@@ -4,7 +4,7 @@ import type { UpdatePlan, UpdateResult } from '../../operate/commands/update/upd
 import { formatElapsed } from '../duration.js'
 import { renderBatches } from './batches.js'
 import { formatMachineList, maxMachineNames } from './differences.js'
-import { formatCommand, renderEnding } from './ending.js'
+import { renderEnding, suggestStatus } from './ending.js'
 import { renderConsequences } from './plan.js'
 import type { Style } from './topology.js'
 
@@ -60,7 +60,7 @@ export const renderUpdateResult = (
     paragraphs: [renderVersions(result)],
     clients: result.clients,
     checks: result.checks,
-    next: [{ command: formatCommand('status', file), purpose: 'show the state of all machines' }],
+    next: [suggestStatus(file)],
   }
 
   return renderEnding(ending, style)

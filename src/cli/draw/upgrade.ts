@@ -7,7 +7,7 @@ import type { UpgradePlan, UpgradeResult } from '../../operate/commands/upgrade.
 import { formatElapsed } from '../duration.js'
 import { renderBatches } from './batches.js'
 import { formatMachineList } from './differences.js'
-import { formatCommand, formatKubectlCommand, renderEnding } from './ending.js'
+import { formatCommand, formatKubectlCommand, renderEnding, suggestApplyAgain } from './ending.js'
 import { describeNeededSteps, renderConsequences } from './plan.js'
 import type { Style } from './topology.js'
 
@@ -53,12 +53,9 @@ export const renderUpgradeResult = (
   ]
 
   const next = [
+    ...suggestApplyAgain(result, file),
     { command: formatKubectlCommand('get nodes', file), purpose: 'show the version of each node' },
   ]
-  if (leftOut) {
-    const command = formatCommand(result.place === 'lab' ? 'up' : 'apply', file)
-    next.unshift({ command, purpose: 'when the skipped machines respond' })
-  }
 
   const details = [formatElapsed(ms), describeNeededSteps(changed)]
   return renderEnding({ outcome, details, paragraphs: [wayBack], clients, checks, next }, style)

@@ -1,11 +1,6 @@
 import type { Event } from '../../model/event.js'
+import type { FinishedStep } from '../draw/changed-steps.js'
 import { createRunState, describeFinishedStep, updateRunState } from './state.js'
-
-export interface FinishedStep {
-  /** What the step has done, such as `started the load balancer`. */
-  action: string
-  machine?: string | undefined
-}
 
 /**
  * Collects from the events of a run what each step has changed, by the id of the step. The result

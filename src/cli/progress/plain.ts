@@ -1,3 +1,4 @@
+import { plural } from '../../drill/report/format.js'
 import type { Event } from '../../model/event.js'
 import type { Sink } from '../context.js'
 import { createCountedLines } from './counted-lines.js'
@@ -12,9 +13,6 @@ import { createStepLines } from './step-lines.js'
 /** After this time without a line, the log says what is still running. */
 const reminderMs = 60_000
 const reminderPollMs = 10_000
-
-const formatCount = (count: number, noun: string): string =>
-  `${count} ${noun}${count === 1 ? '' : 's'}`
 
 /**
  * Prints one line for each important event, with the time since the start: for logs, pipes and
@@ -62,14 +60,14 @@ export const startPlainProgress = (
     switch (event.type) {
       case 'run.started': {
         const { length } = event.machines
-        const machines = length > 0 ? `: ${formatCount(length, 'machine')}` : ''
+        const machines = length > 0 ? `: ${plural(length, 'machine')}` : ''
         return [`${event.verb} ${state.cluster}${machines}`]
       }
       case 'steps.planned':
-        if (state.command === 'drill') return [formatCount(event.steps, 'fault')]
+        if (state.command === 'drill') return [plural(event.steps, 'fault')]
 
         // Say "checking", because planned steps can turn out to be done already.
-        return style.verbose ? [`checking ${formatCount(event.steps, 'step')}`] : []
+        return style.verbose ? [`checking ${plural(event.steps, 'step')}`] : []
       case 'drill.fault.started':
         return [renderFaultStarted(event)]
       default:
