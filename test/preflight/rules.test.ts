@@ -260,3 +260,13 @@ it('reports a host that others cannot reach, unless its own firewall is the reas
     findCrossHostProblems({}, [{ from: 'cp-1', to: 'cp-2', port: 2380, reason: 'stalled' }]),
   ).toEqual([['cp-2', 'large-packets-lost']])
 })
+
+it('does not blame a firewall for a port that a process has on another address', () => {
+  const host = { 'cp-2': { listeners: [{ address: '127.0.0.1', port: 2380, program: 'nc' }] } }
+  const findProblemsOf = (port: number, reason: string) =>
+    findCrossHostProblems(host, [{ from: 'cp-1', to: 'cp-2', port, reason }])
+
+  expect(findProblemsOf(2380, 'refused')).toEqual([])
+  expect(findProblemsOf(2380, 'blocked')).toEqual([['cp-2', 'host-port-blocked']])
+  expect(findProblemsOf(2379, 'refused')).toEqual([['cp-2', 'host-port-blocked']])
+})

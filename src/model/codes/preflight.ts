@@ -146,7 +146,7 @@ short.`,
     title: 'Slow disk',
     message:
       'the etcd disk takes {ms} ms to sync a record (99th percentile); {slowMs} ms or less are recommended',
-    remedy: 'put /var/lib/etcd on a local SSD, or use the timing profile standard or wide-area',
+    remedy: 'put /var/lib/etcd on a local SSD; with timing: fast, also choose a slower profile',
     explain: `An etcd member acknowledges a write only after its disk has stored it. Slow disks
 delay every write, and long delays cause elections.
 

@@ -114,6 +114,10 @@ const reportStalls = (machine: string, from: string, largestPacket?: number): Pr
 export const hasOwnFirewall = (cluster: Cluster, host: HostFacts | undefined): boolean =>
   host !== undefined && (host.filters.length > 0 || findBlockedSubnets(cluster, host).length > 0)
 
+/** If a process has the port on another address, the test cannot listen, and the host refuses. */
+const isPortTaken = ({ port, reason }: FailedConnection, host: HostFacts | undefined): boolean =>
+  reason === 'refused' && (host?.listeners ?? []).some((listener) => listener.port === port)
+
 /**
  * Returns one problem for each host that others cannot reach. Ignores packets that a firewall on
  * the host itself drops, because quorate adds rules to it during the installation
@@ -130,7 +134,9 @@ export const reachability: CrossHostRule = ({ cluster, facts, failures, largestP
       problems.push(reportStalls(machine, from, largestPacket))
     }
 
-    const blocked = hostFailures.filter(({ reason }) => reason !== 'stalled')
+    const blocked = hostFailures.filter(
+      (failure) => failure.reason !== 'stalled' && !isPortTaken(failure, facts.get(machine)),
+    )
     if (blocked.length > 0 && !hasOwnFirewall(cluster, facts.get(machine))) {
       const from = joinUnique(blocked.map((failure) => failure.from))
       const ports = joinUnique(blocked.map((failure) => failure.port))
