@@ -54,6 +54,7 @@ import {
 } from './static-pods/files.js'
 import { findRejectedFlag } from './static-pods/flags.js'
 import { inspectKubeadmOutputs } from './static-pods/inspect.js'
+import { withNodeLease } from './static-pods/node-lease.js'
 import { findPeerEdits } from './static-pods/peer-edits.js'
 import { restartStaticPods, resumeStaticPodRestart } from './static-pods/restart.js'
 import { requireStartable } from './static-pods/startable.js'
@@ -378,12 +379,15 @@ const restart = async (
   await target.write([{ ...stamp.file, content: unfinishedRestartStamp }])
 
   const needsPromotion = await usesLearner(ctx, machine)
-  const failure = await restartStaticPods(target, outputs, {
+  const options = {
     units: listHealthGateUnits(ctx, machine),
     awaitsApi: !needsPromotion,
     publicNames: listPublicNames(ctx.cluster),
     restartsApiWithEtcd: hangsWithoutEtcd(ctx, machine),
-  })
+  }
+  const failure = await withNodeLease(ctx, target, () =>
+    restartStaticPods(target, outputs, options),
+  )
   if (failure) throw new ProblemError(failure)
 
   if (needsPromotion) {

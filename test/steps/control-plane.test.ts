@@ -54,6 +54,7 @@ const restartControlPlane = async (change: Partial<Cluster> = {}): Promise<strin
       units: {},
     }),
     invalidateCache: () => {},
+    api: async () => undefined,
     fleet: { machine: () => ({ name: 'm3', address: '10.0.0.3', write: async () => [], sh }) },
   } as unknown as StepContext
 

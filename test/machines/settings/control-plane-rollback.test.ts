@@ -57,6 +57,12 @@ describe('the static pods of a control plane', () => {
     await ok(['check', withFlags({})])
   })
 
+  it('leave their node Ready, although its kubelet had no API server for longer than the grace period', async () => {
+    const selector = 'reason=NodeNotReady,source=node-controller'
+    const events = await kubectl(path, 'get', 'events', '-A', '--field-selector', selector)
+    expect(events).toMatchObject({ exit: 0, out: '' })
+  })
+
   it('are rolled back without quorate', async () => {
     let target = ''
     const waitForRestartStart =
