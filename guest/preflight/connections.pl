@@ -3,7 +3,7 @@
 # cluster, and another one connects to them.
 # Runs over SSH.
 #   listen PORT...            prints "listening" on standard error, and listens for 60 s or while
-#                             somebody reads that. Skips ports that are in use
+#                             somebody reads standard output. Skips ports that are in use
 #   dial ADDRESS:PORT...      prints ADDRESS:PORT and a reason for each failed connection: blocked,
 #                             refused, unreachable, or stalled if only small packets arrive. The
 #                             port `vrrp` tests that IP protocol, and PORT/udp tests UDP
@@ -57,8 +57,8 @@ sub listen_at {
   print STDERR "listening\n";
   my $deadline = now() + 60;
   while (now() < $deadline) {
-    # Frees the ports when quorate is gone.
-    print STDERR "\n" or return;
+    # Frees the ports when quorate is gone. SSH passes that on only for standard output.
+    syswrite STDOUT, "\n" or return;
 
     for my $socket ($select->can_read(0.2)) {
       if ($raw && $socket == $raw) {

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # Finds out which packets the network between two hosts delivers. Runs over SSH, uses only the
 # interface that has ADDRESS, and configures nothing. TOKEN marks the packets of one test.
-#   listen ADDRESS TOKEN TARGET...   prints on standard error, for 60 s or while somebody reads it:
+#   listen ADDRESS TOKEN TARGET...   prints on standard error, for 60 s or until quorate is gone:
 #       route TARGET direct|indirect INTERFACE   indirect = through a router, or not at all
 #       listening INTERFACE MTU FORWARDS         FORWARDS is 1 if the host forwards packets
 #       received ID                              also if the host's firewall then drops the packet
@@ -62,13 +62,16 @@ sub listen_for_packets {
   print_route($_) for @targets;
   print STDERR "listening $interface $mtu $forwards\n";
 
-  # Printing fails when quorate is gone.
   my $select = IO::Select->new($socket);
   while (1) {
     my $packet = '';
     recv($socket, $packet, 128, 0) if $select->can_read(0.2);
-    my $line = $packet =~ /quorate $token (\d+);/ ? "received $1\n" : "\n";
-    print STDERR $line or return;
+    if ($packet =~ /quorate $token (\d+);/) {
+      print STDERR "received $1\n";
+    } else {
+      # This fails when quorate is gone. SSH passes that on only for standard output.
+      syswrite STDOUT, "\n" or return;
+    }
   }
 }
 

@@ -15,7 +15,17 @@ sub now {
   return $seconds * 1000 + $nanoseconds / 1e6;
 }
 
-# Exit when the reader has closed the pipe.
+# Exit when the reader has closed the pipe. SSH passes that on only for standard output, so a command
+# of quorate also writes there once a second.
 $SIG{PIPE} = 'DEFAULT';
-sub say_line { my $text = "$_[0]\n"; defined(syswrite STDERR, $text) or exit 0 }
+my $stdout_due_at = 0;
+
+sub say_line {
+  defined(syswrite STDERR, "$_[0]\n") or exit 0;
+  return if !$ENV{QUORATE_RUN} || now() < $stdout_due_at;
+
+  $stdout_due_at = now() + 1000;
+  defined(syswrite STDOUT, "\n") or exit 0;
+}
+
 say_line(sprintf 'hello %.3f', now());

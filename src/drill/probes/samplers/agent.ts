@@ -26,7 +26,7 @@ export interface AgentOptions {
 /**
  * Keeps one agent running on a machine in one long session, and restarts it after failures, until
  * the signal aborts. Never throws. The agent on the machine exits by itself after a lost
- * connection, because it cannot write its next line.
+ * connection or when quorate is killed, because it can no longer write.
  */
 export const superviseAgent = async ({
   machine,
