@@ -21,3 +21,6 @@ export const getNodeRenewIntervalMs = ({ spec }: Lease): number =>
 
 /** Kubernetes components name the holder of their Lease `<host name>_<uuid>`. */
 export const getHolderHostname = (holder: string): string => holder.split('_')[0] ?? ''
+
+/** Formats a time as a Kubernetes MicroTime, as the times of a Lease are. */
+export const formatMicroTime = (time: Date): string => time.toISOString().replace('Z', '000Z')

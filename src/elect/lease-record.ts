@@ -1,16 +1,13 @@
 // Builds and parses the Lease objects of `KubernetesLock`. Annotations add the holder's unique
 // instance id and its fencing token to the standard fields.
 
-import type { Lease } from '../client/kubernetes-lease.js'
+import { formatMicroTime, type Lease } from '../client/kubernetes-lease.js'
 import type { ObjectMeta } from '../model/kubernetes-object.js'
 import { problemError } from '../model/problem.js'
 import type { ElectionCandidate, Holder } from './lock.js'
 
 export const instanceAnnotation = 'quorate.dev/instance'
 export const tokenAnnotation = 'quorate.dev/fencing-token'
-
-/** Formats a time as a Kubernetes MicroTime. */
-const formatMicroTime = (now: Date): string => now.toISOString().replace('Z', '000Z')
 
 /** Returns undefined if the Lease has no holder, for example after a release. */
 export const parseLeaseHolder = (lease: Lease | undefined): Holder | undefined => {

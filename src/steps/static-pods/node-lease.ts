@@ -4,7 +4,7 @@
 
 import { pause } from '../../base/clock.js'
 import { discardError } from '../../base/trace.js'
-import { type Lease, nodeLeasesPath } from '../../client/kubernetes-lease.js'
+import { formatMicroTime, type Lease, nodeLeasesPath } from '../../client/kubernetes-lease.js'
 import type { Machine } from '../../machine/machine.js'
 import type { StepContext } from '../context.js'
 
@@ -16,8 +16,7 @@ const deadlineMs = 2000
  * The node controller only checks that this time is later than the last one it has seen. The time
  * of this computer could be ahead of the machine's, and would then hide the kubelet's renewals.
  */
-const advance = (renewTime: string): string =>
-  new Date(Date.parse(renewTime) + 1).toISOString().replace('Z', '000Z')
+const advance = (renewTime: string): string => formatMicroTime(new Date(Date.parse(renewTime) + 1))
 
 /**
  * Renews the Lease if it still has `lastRenewTime`, and the machine responds. Returns the time that
