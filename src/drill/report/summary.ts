@@ -55,8 +55,10 @@ interface Conclusion {
   sentence: string
 }
 
-const describePassedFaults = (passed: number): string =>
-  passed === 1 ? 'the fault that was tried' : `all ${passed} faults that were tried`
+const describePassedFaults = (passed: number): string => {
+  if (passed === 1) return 'the fault that was tried'
+  return `${passed === 2 ? 'both' : `all ${passed}`} faults that were tried`
+}
 
 const filterApplications = (
   { applications = [] }: DrillReport,
