@@ -34,10 +34,9 @@ import {
   hostNodeLostMs,
   kubernetesServiceMs,
   openConnectionMs,
-  proxyHasNoHealthChecks,
   unresponsiveServerMs,
-  usedTooEarlyMs,
   withoutEtcdMs,
+  withServerRestartMs,
 } from './outage/api-server.js'
 import {
   controllersTakeoverMs,
@@ -92,7 +91,7 @@ const predictServerWithoutMember = (context: OutageContext): OutageSpan => {
 const predictKilledServer = ({ cluster, timing, apiServers }: OutageContext): OutageSpan => {
   if (apiServers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return externalBalancerOutage
-  return proxyHasNoHealthChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
+  return withServerRestartMs(cluster, timing, backendRefusedMs(timing))
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */

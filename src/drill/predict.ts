@@ -10,11 +10,10 @@ import {
   backendRefusedMs,
   hostNodeLostMs,
   kubernetesServiceMs,
-  proxyHasNoHealthChecks,
   unresponsiveServerMs,
-  usedTooEarlyMs,
   withChecksMs,
   withoutEtcdMs,
+  withServerRestartMs,
 } from '../config/outage/api-server.js'
 import {
   controllersTakeoverMs,
@@ -83,10 +82,6 @@ const podsUnaffected = noOutage(
 const predictStoppedServer = (timing: Timing): OutageSpan =>
   combineParallel(apiServerStoppedMs(timing), backendRefusedMs(timing))
 
-/** An API server exits and restarts. A proxy without health checks uses it before it is ready. */
-const withServerRestart = (cluster: Cluster, outage: OutageSpan): OutageSpan =>
-  proxyHasNoHealthChecks(cluster) ? combineParallel(outage, usedTooEarlyMs()) : outage
-
 /** A frozen API server: the kernel accepts connections, but nothing responds. */
 const predictFrozenServer = (timing: Timing, cluster: Cluster): OutageSpan =>
   unresponsiveServerMs(cluster, backendDetectMs(timing))
@@ -151,11 +146,16 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
       return hasSpareServer ? controllersTakeoverMs(timing) : apiServerRestartMs()
     case 'api-server-killed':
       return hasSpareServer
-        ? withServerRestart(cluster, backendRefusedMs(timing))
+        ? withServerRestartMs(cluster, timing, backendRefusedMs(timing))
         : apiServerRestartMs()
     case 'api-server-stopped':
       return hasSpareServer
-        ? withServerRestart(cluster, apiServerStoppedMs(timing))
+        ? withServerRestartMs(
+            cluster,
+            timing,
+            apiServerStoppedMs(timing),
+            timing.apiShutdownDelayMs,
+          )
         : apiServerRestartMs()
     case 'api-server-frozen':
       return hasSpareServer ? predictFrozenServer(timing, cluster) : noOtherServer

@@ -37,6 +37,28 @@ describe('predictions', () => {
     },
   )
 
+  it.each([
+    ['stacked', 'fast', false],
+    ['stacked', 'standard', true],
+    ['nginx', 'fast', false],
+    ['node-local', 'fast', true],
+  ] as const)(
+    'of a killed API server include its restart only if the checks can miss it: %s, %s',
+    (name, timing, canMissRestart) => {
+      const cluster = { ...example(name), timing }
+      const killedMs = predictWorstMs('apiserver-kill', cluster)
+
+      if (canMissRestart) expect(killedMs).toBe(predictWorstMs('apiserver-freeze', cluster))
+      else expect(killedMs).toBeLessThan(1000)
+    },
+  )
+
+  it.each(timingNames)('of a stopped API server do not include its restart: %s', (timing) => {
+    const cluster = { ...stacked, timing }
+
+    expect(predictWorstMs('apiserver-stop', cluster)).toBe(timings[timing].connectMs)
+  })
+
   it('have no limit without a replacement, and for the control that must fail', () => {
     expect(predictFault(getFault('quorum-lost'), stacked).headline.worstMs).toBeNull()
 

@@ -4,6 +4,7 @@
 
 import type { Cluster, HostedControlPlane } from '../../model/cluster.js'
 import {
+  combineParallel,
   combineSequential,
   type OutageSpan,
   span,
@@ -157,6 +158,27 @@ export const backendRefusedMs = (timing: Timing): OutageSpan => {
  */
 export const usedTooEarlyMs = (): OutageSpan =>
   span(0, 30_000, 'nginx cannot probe /readyz, so it uses a restarted server before it is ready')
+
+/**
+ * Adds the restart of an API server to the `outage` of its exit. The new process listens before it
+ * responds. If the proxy has not yet marked the server down, it takes as long to notice that as
+ * with a frozen one. `unreadyMs` is the time for which /readyz has failed before the exit.
+ */
+export const withServerRestartMs = (
+  cluster: Cluster,
+  timing: Timing,
+  outage: OutageSpan,
+  unreadyMs = 0,
+): OutageSpan => {
+  if (proxyHasNoHealthChecks(cluster)) return combineParallel(outage, usedTooEarlyMs())
+
+  const markedDownMs = withChecksMs(cluster, backendFailedMs(timing.backendCheck)).highMs
+  if (markedDownMs <= unreadyMs + apiServerRestartMs().lowMs) return outage
+
+  const { highMs } = withChecksMs(cluster, backendDetectMs(timing))
+  const because = 'the kubelet can restart it between two checks, and it listens before it responds'
+  return combineParallel(outage, span(0, highMs, because))
+}
 
 /**
  * A node of the host cluster of a hosted control plane is off or cut off. Proxies that check each
