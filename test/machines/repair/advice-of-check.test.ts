@@ -52,6 +52,39 @@ const readFirstFailure = async () => {
   return exit === 0 ? '' : (/^.+(\n +.*)*/.exec(out)?.[0] ?? err)
 }
 
+/** Asks cp-1, so the breakage has to be on another machine. */
+const countLeaderChanges = async () => {
+  const metrics = await ssh(file, 'cp-1', 'curl -sf http://127.0.0.1:2381/metrics')
+  return Number(/^etcd_server_leader_changes_seen_total (\d+)/m.exec(metrics)[1])
+}
+
+/** Returns the first failure of `check` as soon as it names the cause. */
+const breakUntilNamed = async (breakage, attemptsLeft = 3) => {
+  const { machine, script, cause, endsWithElection } = breakage
+  if (endsWithElection) await ok(['etcd', 'move-leader', machine, file])
+  const leaderChanges = endsWithElection ? await countLeaderChanges() : undefined
+  await ssh(file, machine, `${script}; true`)
+
+  // A component needs a moment to stop, and to fail again.
+  let failure = ''
+  const check = async () => {
+    failure = await readFirstFailure()
+    return failure
+  }
+
+  try {
+    await expect.poll(check, { timeout: 45_000 }).toMatch(cause)
+    return failure
+  } catch (error) {
+    const hasEnded =
+      endsWithElection && failure === '' && (await countLeaderChanges()) > leaderChanges
+    if (!hasEnded || attemptsLeft === 1) throw error
+
+    console.log(`etcd has elected another leader, and ${machine} has caught up. Breaking it again.`)
+    return breakUntilNamed(breakage, attemptsLeft - 1)
+  }
+}
+
 const typeInShell = (command: string) => {
   const definition = `quorate() { ${process.execPath} ${packageProgram('cli/main')} "$@"; }`
   return spawnCommand(['sh', '-c', `${definition}; ${command}`], { state, cwd, limitMs: 300_000 })
@@ -96,23 +129,13 @@ describe('the advice of check', () => {
 
   it.each(breakages.map((breakage) => [breakage.title, breakage]))(
     'repairs %s',
-    async (title, breakage) => {
-      const { machine, script, cause, defeatsUp } = breakage
+    async (_title, breakage) => {
+      const { machine, cause, defeatsUp } = breakage
       writtenNames.push(`order-${writtenNames.length}`)
       await kubectl(file, 'create', 'configmap', writtenNames.at(-1))
       await kubectl(file, 'rollout', 'status', 'deployment/shop', '--timeout=120s')
 
-      // A leader that returns with older data can catch up by itself.
-      if (title.includes('outdated')) await ok(['etcd', 'move-leader', machine, file])
-      await ssh(file, machine, `${script}; true`)
-
-      // A component needs a moment to stop, and to fail again.
-      let failure = ''
-      const check = async () => {
-        failure = await readFirstFailure()
-        return failure
-      }
-      await expect.poll(check, { timeout: 45_000 }).toMatch(cause)
+      const failure = await breakUntilNamed(breakage)
       expect(failure).toContain(machine)
       console.log(failure)
 

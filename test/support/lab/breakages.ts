@@ -38,6 +38,11 @@ export interface Breakage {
   owner?: { advice: RegExp; script: string }
   /** `up` cannot repair it, and has to end with the same cause. */
   defeatsUp?: true
+  /**
+   * Only the current etcd leader knows that the member had more entries. After an election, the
+   * member catches up like any follower that is behind.
+   */
+  endsWithElection?: true
 }
 
 const freeSpace = (script: string) => ({ advice: /^free space on the disk of/, script })
@@ -190,6 +195,7 @@ export const breakages: readonly Breakage[] = [
       sleep 6; ${whileEtcdIsDown(`rm -r ${etcdData}; mv /root/older ${etcdData}`)}`,
     cause: /etcd .*data in \/var\/lib\/etcd.*\n +log: .*tocommit/,
     defeatsUp: true,
+    endsWithElection: true,
   },
   {
     title: 'etcd: full disk',
