@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import type { Event } from '../../../src/model/event.js'
 import { listPlannedSteps } from '../../../src/model/plan.js'
@@ -56,6 +57,23 @@ const runUnderLoad = async (lab: LoadLab, ok: Run, args: readonly string[]) => {
   return { ms, events, steps, pods, load: await clients.stop() }
 }
 
+/** What can fail a request besides a step: a node or pod that was not ready, and a lack of CPU. */
+const describeConditions = async (lab: LoadLab): Promise<string[]> => {
+  const columns =
+    'LAST:.lastTimestamp,COUNT:.count,REASON:.reason,OF:.involvedObject.name,TEXT:.message'
+  const events = await lab.kubectl(
+    'get',
+    'events',
+    '--all-namespaces',
+    `--output=custom-columns=${columns}`,
+  )
+
+  return [
+    ...events.split('\n').filter((line) => / (NodeNotReady|Unhealthy) /.test(line)),
+    `CPU pressure: ${readFileSync('/proc/pressure/cpu', 'utf8').split('\n')[0]}`,
+  ]
+}
+
 const describeLoad = ({
   applications: visits,
   writes,
@@ -92,9 +110,12 @@ export const expectOnlyAnnouncedOutages = async (
   const unannouncedFailures = applications
     .filter((application) => !application.isBare && !outages.includes(getPlanName(application)))
     .flatMap(({ name }) => load.applications[name].failures.map((text) => `${text} (${name})`))
-  expect
-    .soft([...unannouncedFailures, ...load.writes.failures].sort(), steps.join('\n'))
-    .toEqual([])
+  const failures = [...unannouncedFailures, ...load.writes.failures].sort()
+  const conditions =
+    failures.length > 0
+      ? await describeConditions(lab).catch((error) => [`cannot read the conditions: ${error}`])
+      : []
+  expect.soft(failures, [...steps, ...conditions].join('\n')).toEqual([])
   expect.soft(load.lostWrites).toEqual([])
 
   // These show that the clients ran, and that they notice a pod that stops.
