@@ -1,5 +1,6 @@
 import { monotonicMs } from '../base/clock.js'
 import { fallBackTo } from '../base/trace.js'
+import type { MachineSpec } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
 import { type Problem, ProblemError, problemError } from '../model/problem.js'
 import { aimAtReplicas, chooseVictims, findNeedlessLoss } from './choose-victims.js'
@@ -10,6 +11,7 @@ import { createSeededRandom } from './faults/random.js'
 import { recoveryTimeoutMs } from './faults/undo-open-faults.js'
 import { revertLeftoverFaults } from './guard.js'
 import { recordFault } from './history/store.js'
+import { LeaderBackOffs } from './leader-back-offs.js'
 import type { DrillPlan, DrillStep } from './plan-drill.js'
 import type { FaultRecord, PlannedFault } from './record.js'
 import type { Recording } from './recording.js'
@@ -36,6 +38,9 @@ interface FaultInput {
   total: number
   random: () => number
   applications: ApplicationFacts[]
+  /** The victims. Empty if the fault needs none, or no machine has its role. */
+  machines: readonly MachineSpec[]
+  backOffs: LeaderBackOffs
 }
 
 /**
@@ -66,7 +71,10 @@ export const drillFaults = async (
   })
 
   let previousFault: PlannedFault | undefined
-  for (const plannedStep of plan.steps) {
+  const backOffs = new LeaderBackOffs(recording.measurement)
+  const pending = [...plan.steps]
+
+  for (let plannedStep = pending.shift(); plannedStep; plannedStep = pending.shift()) {
     const { planned } = plannedStep
 
     // Something else may have failed since the last check. Then this fault could cost the quorum.
@@ -94,13 +102,26 @@ export const drillFaults = async (
       continue
     }
 
+    const currentEnvironment = current ? { ...environment, cluster: current } : environment
+    const { signal } = options
+    const choice = await aimAtReplicas(currentEnvironment, step, applications, signal)
+    const { cluster } = currentEnvironment
+    const machines = await chooseVictims(cluster, recording.measurement, choice, random, signal)
+
+    // After a wait, the checks and the roles are out of date.
+    const victims = machines.map(({ name }) => name)
+    if (await backOffs.waitForReset(victims, signal)) {
+      pending.unshift(plannedStep)
+      continue
+    }
+
     const pacedStep = { ...step, spec: { ...step.spec, ...options.pace } }
-    const input = { id: `${runId}-${planned.n}`, total: plan.steps.length, random, applications }
+    const id = `${runId}-${planned.n}`
     const { record, fatalProblem } = await drillFault(
-      current ? { ...environment, cluster: current } : environment,
+      currentEnvironment,
       recording,
       pacedStep,
-      input,
+      { id, total: plan.steps.length, random, applications, machines, backOffs },
       options,
     )
     if (fatalProblem) return fatalProblem
@@ -161,19 +182,17 @@ const waitForReadyApplications = async (
   }
 }
 
-/** Chooses the victims of one fault, runs it, and emits its progress and verdict. */
+/** Runs one fault, and emits its progress and verdict. */
 const drillFault = async (
   environment: DrillEnvironment,
   recording: Recording,
   step: DrillStep,
-  { id, total, random, applications }: FaultInput,
+  { id, total, random, applications, machines, backOffs }: FaultInput,
   { directory, emit, signal, baselineMs = defaultBaselineMs, accepted }: FaultsOptions,
 ): Promise<FaultRun> => {
   const { spec, planned, allowedVictims } = step
   const startedMs = monotonicMs()
   const { measurement } = recording
-  const choice = await aimAtReplicas(environment, step, applications, signal)
-  const machines = await chooseVictims(environment.cluster, measurement, choice, random, signal)
 
   const { n, title, role, predicted } = planned
   const victims = machines.map((machine) => machine.name)
@@ -212,6 +231,9 @@ const drillFault = async (
       )
     } else {
       await faultRun.run(id, String(n).padStart(3, '0'))
+
+      const { brokenMs } = faultRun.record.moments
+      if (brokenMs !== undefined) backOffs.noteFault(brokenMs)
     }
   } finally {
     delete recording.recorder
