@@ -202,7 +202,9 @@ export const networkFaults: readonly FaultSpec[] = [
       'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
     drop: ({ cluster, machine }) => ({
       outgoing: matchApiServers(cluster),
-      loopback: matchApiServers(cluster, machine),
+      // Only new connections. An API server on the holder is its own client at this address, and
+      // without that connection it stays ready while its admission of pods hangs.
+      loopback: matchApiServers(cluster, machine).map((match) => `${match} tcp flags syn`),
     }),
     lost: losesNothing,
     predicted: 'holder-cut-off',
