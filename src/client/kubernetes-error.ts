@@ -20,6 +20,13 @@ export class ApiError extends ProblemError {
       problem('api-request-refused', { endpoint, what: operation, status, reason, message: text }),
     )
   }
+
+  /** The reason alone says little, and a response that a kubelet or a proxy wrote has none. */
+  override get summary(): string {
+    // The text quotes such a response, which can be a part of a pod with its environment.
+    if (this.status < 300) return 'the response is not JSON'
+    return `status ${this.status}: ${this.text || this.reason}`
+  }
 }
 
 /**

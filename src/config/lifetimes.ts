@@ -26,8 +26,8 @@ export interface Lifetimes {
 const yearMs = 365 * dayMs
 /**
  * The shortest possible lifetime: enough for machines that check once a minute, one after another.
- * With less than 11 minutes, logs and exec can fail for some minutes, because API servers keep
- * connections to kubelets for 5 minutes after a renewal (client-go).
+ * With so short a life, kubelets can reject API servers for some minutes, because these keep their
+ * connections for up to 5 minutes after a renewal (client-go).
  */
 const shortestMs = 4 * minuteMs
 

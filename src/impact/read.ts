@@ -83,10 +83,7 @@ const describeListError = (error: unknown): string => {
   if (!(error instanceof ApiError)) return describeError(error)
   if (error.status === 403) return 'this login may not list them in all namespaces'
   if (error.status === 404) return 'the API server does not serve them'
-
-  // The error quotes the response, which can be a part of a pod with its environment.
-  if (error.status < 300) return 'the response is not JSON'
-  return `status ${error.status}: ${error.text || error.reason}`
+  return error.summary
 }
 
 /**

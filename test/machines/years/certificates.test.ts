@@ -2,6 +2,7 @@ import { request } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
+import type { CheckResult } from '../../../src/model/check.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 import { etcdWarnings } from '../../support/lab/etcd-warnings.js'
 import { isReleaseRun } from '../../support/release-run.js'
@@ -74,6 +75,18 @@ const createClient = async (): Promise<() => Promise<number>> => {
     })
 }
 
+/**
+ * An API server keeps its connections to kubelets for up to five minutes after it has got a new
+ * certificate (client-go). The previous one is normally valid for another 20 days, but here it
+ * expires first. The kubelets then reject the checks that ask them through the API server.
+ */
+const reconnectMs = 5 * 60_000
+
+const isRejectedByKubelet = ({ id, verdict, evidence }: CheckResult): boolean =>
+  ['dns/upstreams', 'dns/nodes'].includes(id) &&
+  verdict === 'Unknown' &&
+  evidence.split('; ').every((finding) => finding.endsWith(': status 401: Unauthorized'))
+
 it(
   `lives through ${years} years without an operator, and its users notice nothing`,
   async () => {
@@ -110,11 +123,25 @@ it(
     }
 
     const keepChecking = async (): Promise<void> => {
+      let lastPassMs = Date.now()
+
       while (shouldContinue()) {
-        const { exit, out } = await run(['check', path])
-        if (exit !== 0) {
-          failedChecks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
+        const { exit, out, err } = await run(['check', path, '-o', 'json'])
+        const checks: CheckResult[] = out ? JSON.parse(out) : []
+        const failed = checks.filter(({ verdict }) => verdict !== 'True')
+        const awaitsReconnect =
+          failed.length > 0 &&
+          failed.every(isRejectedByKubelet) &&
+          Date.now() - lastPassMs < reconnectMs
+
+        if (exit === 0) lastPassMs = Date.now()
+        else if (awaitsReconnect) console.log(`${new Date().toISOString()} ${failed[0]?.evidence}`)
+        else {
+          failedChecks.push(
+            `${new Date().toISOString()} ${JSON.stringify(failed)}\n${err}${etcdWarnings(state)}`,
+          )
         }
+
         await sleep(20_000)
       }
     }
