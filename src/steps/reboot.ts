@@ -286,6 +286,59 @@ const sendRebootCommand = async (
   return result?.exit === 0
 }
 
+const reportProgress = (ctx: StepContext, machine: string, done: number, note: string): void =>
+  ctx.emit({
+    type: 'step.progress',
+    step: `reboot/machine/${machine}`,
+    machine,
+    done,
+    total: 3,
+    unit: 'parts',
+    note,
+  })
+
+/** Waits as long as a boot may take, and starts a machine that has stopped. */
+const waitForBootState = async (
+  ctx: StepContext,
+  machine: string,
+  request: RebootTargets,
+  isAwaited: (bootState: BootState) => boolean | Promise<boolean>,
+): Promise<BootState> => {
+  const deadline = new Date(Date.now() + bootTimeoutMs).toISOString().slice(11, 16)
+  reportProgress(ctx, machine, 1, `waiting for the machine to boot, until ${deadline} UTC`)
+
+  let bootState: BootState = 'unreachable'
+  const attempt = async (): Promise<boolean> => {
+    await request.powerOn?.(machine)
+    bootState = await readBootState(ctx, machine, request)
+    return isAwaited(bootState)
+  }
+
+  const waitsFor = `${machine} to boot`
+  await waitUntil(ctx, { waitsFor, everyMs: 200, withinMs: bootTimeoutMs }, attempt, () => {
+    throw problemError('machine-not-rebooted', { minutes: bootTimeoutMs / 60_000 }, { machine })
+  })
+
+  return bootState
+}
+
+/**
+ * A machine that does not respond may be booting after an interrupted run, or may only be slow. So
+ * this waits for its response.
+ */
+const needsReboot = async (
+  ctx: StepContext,
+  machine: string,
+  request: RebootTargets,
+): Promise<boolean> => {
+  let bootState = await readBootState(ctx, machine, request)
+  if (bootState === 'unreachable') {
+    bootState = await waitForBootState(ctx, machine, request, (state) => state !== 'unreachable')
+  }
+
+  return bootState === 'not-rebooted'
+}
+
 /** Waits for a new boot ID, and repeats the reboot command while it is unconfirmed. */
 const waitForBoot = async (
   ctx: StepContext,
@@ -295,20 +348,12 @@ const waitForBoot = async (
 ): Promise<void> => {
   let isConfirmed = wasConfirmed
 
-  const hasRebooted = async (): Promise<boolean> => {
-    await request.powerOn?.(machine)
-
-    const bootState = await readBootState(ctx, machine, request)
+  await waitForBootState(ctx, machine, request, async (bootState) => {
     if (bootState === 'not-rebooted' && !isConfirmed && !ctx.signal?.aborted) {
       isConfirmed = await sendRebootCommand(ctx, machine, request)
     }
 
     return bootState === 'rebooted'
-  }
-
-  const waitsFor = `${machine} to boot`
-  await waitUntil(ctx, { waitsFor, everyMs: 200, withinMs: bootTimeoutMs }, hasRebooted, () => {
-    throw problemError('machine-not-rebooted', { minutes: bootTimeoutMs / 60_000 }, { machine })
   })
 }
 
@@ -318,41 +363,27 @@ const runReboot = async (
   request: RebootTargets,
   nodesWithoutRules: Set<string>,
 ): Promise<void> => {
-  const reportProgress = (done: number, note: string): void =>
-    ctx.emit({
-      type: 'step.progress',
-      step: `reboot/machine/${machine}`,
-      machine,
-      done,
-      total: 3,
-      unit: 'parts',
-      note,
-    })
-
   const needsServices =
     isNode(ctx, machine) &&
     (await raceWithAbort(anyNodeHasServiceRules(ctx, nodesWithoutRules), ctx.signal))
   let remainingPods: Pod[] = []
-  let isConfirmed = true
 
-  if ((await readBootState(ctx, machine, request)) === 'not-rebooted') {
-    reportProgress(0, 'handing over its work to the other machines')
+  if (await needsReboot(ctx, machine, request)) {
+    reportProgress(ctx, machine, 0, 'handing over its work to the other machines')
     remainingPods = await prepareReboot(ctx, machine)
 
-    reportProgress(1, 'rebooting')
+    reportProgress(ctx, machine, 1, 'rebooting')
     // The connection may close before the command returns, or before it arrives.
-    isConfirmed = await sendRebootCommand(ctx, machine, request)
+    const isConfirmed = await sendRebootCommand(ctx, machine, request)
+    await waitForBoot(ctx, machine, request, isConfirmed)
   }
 
-  const deadline = new Date(Date.now() + bootTimeoutMs).toISOString().slice(11, 16)
-  reportProgress(1, `waiting for the machine to boot, until ${deadline} UTC`)
-  await waitForBoot(ctx, machine, request, isConfirmed)
   ctx.invalidateCache(machine)
   ctx.resetApiClient()
 
   if (!isNode(ctx, machine)) return
 
-  reportProgress(2, 'waiting for the node and its pods to become Ready')
+  reportProgress(ctx, machine, 2, 'waiting for the node and its pods to become Ready')
   await unlessComponentsFail(ctx, listBootNeeds(ctx, machine), (signal) =>
     waitForKubelet(ctx, machine, signal),
   )
@@ -394,8 +425,7 @@ export const buildRebootWork = (request: RebootTargets): StepWork => {
       return status
     },
     run: async (ctx, machine) => {
-      const isNext =
-        unfinished.size > 0 && (await readBootState(ctx, machine, request)) === 'not-rebooted'
+      const isNext = unfinished.size > 0 && (await needsReboot(ctx, machine, request))
 
       if (isNext) await Promise.all([...unfinished].map((name) => runOnce(ctx, name)))
 

@@ -20,6 +20,8 @@ let bootIds: Map<string, string>
 let reboots: string[]
 /** Requests for a reboot that are lost with their connection. */
 let lostRequests: number
+/** Queries of the boot ID that a running machine does not answer in time. */
+let lostQueries: number
 let refusal: string | undefined
 /** Whether a machine has the rules of kube-proxy. */
 let hasRules: (name: string) => boolean
@@ -30,12 +32,14 @@ beforeEach(() => {
   bootIds = new Map(cluster.machines.map((machine) => [machine.name, 'first']))
   reboots = []
   lostRequests = 0
+  lostQueries = 0
   refusal = undefined
   hasRules = () => true
 })
 
 const fleet = fakeFleet(cluster.machines, (script, { name }) => {
   if (script.startsWith('cat ')) {
+    if (lostQueries-- > 0) return { exit: 255 }
     return bootIds.has(name) ? { stdout: `${bootIds.get(name)}\n` } : { exit: 255 }
   }
   if (script.startsWith('nft ')) return { exit: hasRules(name) ? 0 : 1 }
@@ -170,6 +174,42 @@ it('requests the reboot again if the request was lost', async () => {
   await reboot('w-1')
 
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], false])
+})
+
+it('drains and reboots a machine that does not respond at first', async () => {
+  model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
+  lostQueries = 4
+
+  expect(await reboot('w-1')).toBe('does not respond')
+
+  const [web] = [...model.pods.values()]
+  expect([reboots, web.spec.nodeName === 'w-1', isCordoned(node('w-1'))]).toEqual([
+    ['w-1'],
+    false,
+    false,
+  ])
+})
+
+it('finishes an earlier machine first, even if the next one does not respond at first', async () => {
+  model.run('web', { replicas: 1, kind: 'ReplicaSet', startS: 500 }, ['w-1'])
+  const failure = { problem: { code: problemCodes['applications-not-ready'], machine: 'w-1' } }
+  await expect(reboot('w-1')).rejects.toMatchObject(failure)
+
+  const work = buildRebootWork({ before: { 'w-1': 'first', 'w-2': 'first' }, powerOn })
+  await work.observe(context(), 'w-1')
+  lostQueries = 1
+
+  await expect(work.run(context(), 'w-2')).rejects.toMatchObject(failure)
+  expect(reboots).toEqual(['w-1'])
+})
+
+it('changes nothing on a machine that never responds', async () => {
+  lostQueries = Number.POSITIVE_INFINITY
+
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: problemCodes['machine-not-rebooted'], machine: 'w-1' },
+  })
+  expect([reboots, isCordoned(node('w-1'))]).toEqual([[], false])
 })
 
 it('waits longer for the only API server than a request does', async () => {

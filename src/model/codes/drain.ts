@@ -118,7 +118,7 @@ To list all single points of failure, run quorate config validate.`,
   },
   'Q4078 machine-not-rebooted': {
     title: 'Machine did not reboot in time',
-    message: 'the machine did not respond over SSH within {minutes} minutes after its reboot',
+    message: 'the machine did not report a new boot ID over SSH within {minutes} minutes',
     remedy:
       'check its console. When it responds again, run the same command again to continue with the other machines',
     explain: `quorate reboots the next machine only after this one responds over SSH with a new boot
