@@ -13,6 +13,9 @@ export const shutdownPollIntervalMs = 1000
 type BootId = string | undefined
 
 export const verifyRebootStarted = (bootId: BootId, initialBootId: BootId): Proof => {
+  if (initialBootId === undefined) {
+    return { proven: false, says: 'SSH did not respond before the fault' }
+  }
   if (bootId === undefined) return { proven: true, says: 'SSH no longer responds' }
   if (bootId === initialBootId) return { proven: false, says: 'still running, not restarted' }
   return { proven: true, says: 'the boot id changed' }
