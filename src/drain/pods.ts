@@ -15,6 +15,17 @@ export const corednsName = 'Deployment kube-system/coredns'
 /** Marks the pods with which quorate tests whether a node can pull an image. */
 export const pullTestLabel = 'quorate.dev/pull-test'
 
+/** Mark the pods with which quorate tests a node after a change. */
+export const smokeTestLabels = {
+  'app.kubernetes.io/name': 'smoke-test',
+  'app.kubernetes.io/managed-by': 'quorate',
+}
+
+/** A killed run leaves these behind. They serve nobody, and terminate by themselves. */
+const isTestPod = ({ metadata: { labels = {} } }: Pod): boolean =>
+  labels[pullTestLabel] !== undefined ||
+  Object.entries(smokeTestLabels).every(([key, value]) => labels[key] === value)
+
 /** Whether the pod can be evicted regardless of its budget (Kubernetes: canIgnorePDB). */
 export const canIgnoreBudget = ({ status }: Pod): boolean =>
   ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
@@ -25,7 +36,7 @@ export const canIgnoreBudget = ({ status }: Pod): boolean =>
  */
 export const isMovable = (pod: Pod): boolean =>
   !isMirrorPod(pod) &&
-  pod.metadata.labels?.[pullTestLabel] === undefined &&
+  !isTestPod(pod) &&
   getControllerRef(pod)?.kind !== 'DaemonSet' &&
   !isFinished(pod)
 

@@ -10,6 +10,7 @@ import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { planRollout } from '../../src/plan/rollout.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { buildRebootWork, listBootNeeds } from '../../src/steps/reboot.js'
+import { buildTestPod } from '../../src/steps/smoke-test/manifest.js'
 import { ModelCluster } from '../drain/support/model.js'
 import { fakeFleet } from '../support/fake-machine.js'
 
@@ -201,6 +202,21 @@ it('finishes an earlier machine first, even if the next one does not respond at 
 
   await expect(work.run(context(), 'w-2')).rejects.toMatchObject(failure)
   expect(reboots).toEqual(['w-1'])
+})
+
+it('is not refused for a test pod of a killed run, but for a pod of the same name', async () => {
+  const { name, labels } = buildTestPod(cluster, 'w-1').metadata
+  model.run(name, { replicas: 1 }, ['w-1'])
+  const [pod] = [...model.pods.values()]
+
+  pod.metadata.labels = { ...labels, 'app.kubernetes.io/managed-by': 'helm' }
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: problemCodes['pods-without-controller'] },
+  })
+
+  pod.metadata.labels = labels
+  await reboot('w-1')
+  expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], false])
 })
 
 it('changes nothing on a machine that never responds', async () => {

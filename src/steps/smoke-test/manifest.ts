@@ -9,6 +9,7 @@ import type { LiveObject } from '../../client/kubernetes-object.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import type { PodSpec } from '../../client/kubernetes-pod-spec.js'
 import type { LimitRange } from '../../client/kubernetes-policy.js'
+import { smokeTestLabels } from '../../drain/pods.js'
 import type { Cluster } from '../../model/cluster.js'
 import { isPolicyRejection } from '../../observe/restrictions.js'
 import { probeNamespace, probePodSpec } from '../../render/probe.js'
@@ -37,7 +38,7 @@ const fallbackResources: readonly ResourceRequirements[] = [
 
 /**
  * The pod bypasses the scheduler and is not critical, so it preempts nothing. If quorate is killed,
- * it terminates by itself, so that it does not block a drain.
+ * it terminates by itself.
  */
 export const buildTestPod = (
   cluster: Cluster,
@@ -48,12 +49,11 @@ export const buildTestPod = (
   const { containers, affinity: _, ...probeSpec } = probePodSpec(cluster) as PodSpec
   const labels = {
     app: 'smoke-test',
-    'app.kubernetes.io/name': 'smoke-test',
+    ...smokeTestLabels,
     'app.kubernetes.io/instance': 'smoke-test',
     'app.kubernetes.io/component': 'test',
     'app.kubernetes.io/version': cluster.kubernetesVersion,
     'app.kubernetes.io/part-of': 'quorate',
-    'app.kubernetes.io/managed-by': 'quorate',
   }
 
   const container = {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { verifyRebootStarted } from '../../src/drill/faults/inject/reboot-injector.js'
+import { verifyRebootStarted } from '../../../../src/drill/faults/inject/reboot-injector.js'
 
 it.each([
   ['first', 'second', true],
