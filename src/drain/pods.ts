@@ -7,6 +7,7 @@ import {
   isPodTerminating,
   type Pod,
 } from '../client/kubernetes-pod.js'
+import { matchesLabelSelector } from '../client/kubernetes-selector.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 
 /** The application name of the CoreDNS pods. */
@@ -24,7 +25,7 @@ export const smokeTestLabels = {
 /** A killed run leaves these behind. They serve nobody, and terminate by themselves. */
 const isTestPod = ({ metadata: { labels = {} } }: Pod): boolean =>
   labels[pullTestLabel] !== undefined ||
-  Object.entries(smokeTestLabels).every(([key, value]) => labels[key] === value)
+  matchesLabelSelector({ matchLabels: smokeTestLabels }, labels)
 
 /** Whether the pod can be evicted regardless of its budget (Kubernetes: canIgnorePDB). */
 export const canIgnoreBudget = ({ status }: Pod): boolean =>
