@@ -86,6 +86,7 @@ describe('lab', () => {
       endpoint: { address: '10.99.0.10', ipv6Address: 'fd00:10:99::10' },
       network: { ipv6: {}, encapsulation: 'vxlan', mtu: 1450 },
       fastFailover: true,
+      rollout: { maxUnavailable: '50%' },
       etcd: { version: '3.6' },
       addons: { manifests: [manifest], charts: [{ name: 'app', path: 'chart' }] },
       // A drill evaluates no fault with a single etcd member.
