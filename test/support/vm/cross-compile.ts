@@ -13,9 +13,12 @@ import { installPackages, testCache } from '../images.js'
 const triplet = otherArch === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu'
 const servers = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
 
-/** `root` has the libraries for runc, and `root.tar` is the base layer of the kube-proxy image. */
+/**
+ * `root` has the libraries for runc, and `root.tar` is the base layer of the kube-proxy image.
+ * With `--ignore-zeros`, tar reads the padding too, so that mmdebstrap gets no broken pipe.
+ */
 const unpackDebian = `mkdir "$1"
-mmdebstrap --quiet --variant=extract --architectures="$2" --include=nftables,conntrack,netbase,libseccomp-dev bookworm - | tar -x -C "$1" --exclude='./dev/*'
+mmdebstrap --quiet --variant=extract --architectures="$2" --include=nftables,conntrack,netbase,libseccomp-dev bookworm - | tar -x --ignore-zeros -C "$1" --exclude='./dev/*'
 tar -cf "$1.tar" -C "$1" --exclude=./usr/share --exclude=./usr/include --exclude=./var --exclude='*.a' .`
 
 /**

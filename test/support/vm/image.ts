@@ -76,11 +76,12 @@ const packagesByUse = {
   ],
 }
 
+/** With `--ignore-zeros`, tar reads the padding too, so that mmdebstrap gets no broken pipe. */
 const debianDiskScript = `
 root=$1.root
 rm -rf "$root"
 mkdir -p "$root"
-mmdebstrap --quiet --variant=important --architectures="$5" --include="$2" "$4" - | tar -x -C "$root" --exclude='./dev/*'
+mmdebstrap --quiet --variant=important --architectures="$5" --include="$2" "$4" - | tar -x --ignore-zeros -C "$root" --exclude='./dev/*'
 install -m 755 "$3" "$root/usr/local/sbin/vm-test-console"
 cat >"$root/etc/systemd/system/vm-test-console.service" <<END
 [Service]
