@@ -1,6 +1,6 @@
 /**
  * Records the fixtures of a release on real machines. ../fixtures/releases/README.md says how to
- * run it.
+ * run it. It runs as a copy in test/machines, so every import starts in the parent directory.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -8,11 +8,11 @@ import { dirname, join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { createTestImage } from '../image/support/images.js'
+import { surfaceOf } from '../releases/support/surface.js'
 import { shapes } from '../support/kubeadm/hosts.js'
 import { ownersCluster } from '../support/kubeadm/owner.js'
 import { clusters, machine, started } from '../support/lab/clusters.js'
 import { findHelm } from '../support/shop/helm.js'
-import { surfaceOf } from './support/surface.js'
 
 const outputDir = resolve('.quorate/release')
 mkdirSync(outputDir, { recursive: true })
