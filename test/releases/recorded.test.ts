@@ -328,3 +328,10 @@ it('a record of e59cc6d6 keeps fast failover, VXLAN and the MTU', async () => {
     network: { encapsulation: 'vxlan', mtu: 1450 },
   })
 })
+
+it('a record of 2d20957a keeps the pace of rollouts', async () => {
+  unpackTo(root, fixture('2d20957a', 'lab.tar.gz'))
+  const { cluster } = await readApplied(getStateDir('recorded', 'lab'))
+
+  expect(cluster.rollout).toEqual({ maxUnavailable: '50%' })
+})

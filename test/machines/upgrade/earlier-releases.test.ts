@@ -21,7 +21,7 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
 
 const releasesWithoutFastFailover = ['91f987d', 'feb05c69', '18df0d12']
 
-it.for([...releasesWithoutFastFailover, 'e59cc6d6'])(
+it.for([...releasesWithoutFastFailover, 'e59cc6d6', '2d20957a'])(
   'a running lab of %s is taken over without a failed request',
   async (release, { skip }) => {
     skip(!hasCommit(release))

@@ -35,4 +35,4 @@ export const readRecordedEvents = (journal: string): Event[] =>
     .map((line) => JSON.parse(line))
 
 /** The releases whose fixtures record.ts recorded on real machines. */
-export const recordedReleases = ['feb05c69', '18df0d12', 'e59cc6d6']
+export const recordedReleases = ['feb05c69', '18df0d12', 'e59cc6d6', '2d20957a']
