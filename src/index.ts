@@ -21,6 +21,7 @@ import type { UpgradeRequest, UpgradeResult } from './operate/commands/upgrade.j
 import * as operations from './operate/index.js'
 import type { ApplyOptions, ChangeOptions } from './operate/options.js'
 import { findRecordedHost } from './operate/state/recorded-hosts.js'
+import { findRecordedSpecs } from './operate/state/recorded-specs.js'
 import { startRun } from './run/journal.js'
 import { reportWaits } from './run/report-waits.js'
 
@@ -91,7 +92,7 @@ const toApplyOptions = ({
  * with code and position, if the file has errors.
  */
 export const load = async (file: string): Promise<{ cluster: Cluster; warnings: Problem[] }> => {
-  const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
+  const { cluster, problems } = await loadClusterFile(file, findRecordedHost(), findRecordedSpecs())
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (!cluster || errors.length > 0) {
     throw new AggregateError(

@@ -6,6 +6,8 @@ export const defaults = {
   endpointPort: 6443,
   balancer: 'haproxy-keepalived',
   timing: 'fast',
+  /** With `fast`, a mild overload already costs the controllers their leases (bench/overload.ts). */
+  hostTiming: 'standard',
   podSubnet: '10.244.0.0/16',
   serviceSubnet: '10.96.0.0/16',
   dnsDomain: 'cluster.local',

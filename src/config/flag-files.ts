@@ -2,8 +2,6 @@ import { basename } from 'node:path'
 import type { Cluster, FlaggedComponent } from '../model/cluster.js'
 import type { FieldPath } from './finding.js'
 
-export const encryptionFlag = 'encryption-provider-config'
-
 /** A file of `controlPlane.files`. */
 export interface UserFile {
   component: FlaggedComponent

@@ -17,7 +17,7 @@ export interface InitOptions {
   zones: number
   /** For existing hosts instead of a lab. */
   hosts?: boolean
-  /** Default: `hostTiming` for hosts, otherwise that of a file without the field. */
+  /** Default: that of a file without the field. */
   timing?: TimingName
   /** Whether the file has the hardened security profile. The built-in cluster does not. */
   hardened?: boolean
@@ -30,20 +30,16 @@ interface MachineRow {
   roles: string
 }
 
-/** With `fast`, a mild overload already costs the controllers their leases (bench/overload.ts). */
-const hostTiming: TimingName = 'standard'
-
-const profileLines = `  # hardened: encrypted Secrets, an audit log, no privileged pods without a label on their namespace, settings of the CIS benchmark; or none
+const profileLines = `  # hardened: an audit log, no privileged pods without a label on their namespace, settings of the CIS benchmark; or none
   security:
     profile: hardened
 `
 
-/** Hosts get the field as a comment, because their network may have longer interruptions. */
-const renderFastFailoverLines = (timing: TimingName, isForHosts = false): string => {
+const renderFastFailoverLines = (timing: TimingName): string => {
   if (!findProbeTiming({ timing })) return ''
 
   return `  # Takes the pods of a lost node out of their Services within seconds. Not with timing wide-area.
-  ${isForHosts ? '# ' : ''}fastFailover: true
+  fastFailover: true
 `
 }
 
@@ -123,7 +119,7 @@ export const renderInitialClusterFile = (
 ): string => {
   const rows = buildMachineRows(options, hasVirtualIp({ balancer }))
   const endpoint = chooseEndpoint(rows, balancer)
-  const timing = options.timing ?? (options.hosts ? hostTiming : defaults.timing)
+  const timing = options.timing ?? (options.hosts ? defaults.hostTiming : defaults.timing)
 
   // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod
   // subnet grows too.
@@ -145,12 +141,12 @@ spec:
   balancer: ${balancer}
   # Sets all timeouts. fast: labs, and lightly loaded machines in one room; standard: other hosts in one city; wide-area: further apart.
   timing: ${timing}
-${renderFastFailoverLines(timing, options.hosts)}${options.hardened ? profileLines : ''}  network:
+${renderFastFailoverLines(timing)}${options.hardened ? profileLines : ''}  network:
     podSubnet: ${needsLargerSubnets ? '10.128.0.0/12' : '10.244.0.0/16'}
     serviceSubnet: 10.96.0.0/16
 ${needsLargerSubnets ? '    machineSubnet: 10.99.0.0/20\n' : ''}    # routed = static routes between machines of one subnet; or { manifest: ./cni.yaml }; or none
     plugin: routed
-  # ${options.hosts ? 'The login on the hosts' : `For existing hosts, remove the # in front of ssh, and prefer timing ${hostTiming}`}. Without ssh, quorate creates the machines on this computer.
+  # ${options.hosts ? 'The login on the hosts' : `For existing hosts, remove the # in front of ssh, and prefer timing ${defaults.hostTiming}`}. Without ssh, quorate creates the machines on this computer.
   ${options.hosts ? '' : '# '}ssh: { user: root, identityFile: ~/.ssh/id_ed25519 }
   #
   # The roles define the topology. Stacked: control-plane and etcd on the same machines. Otherwise etcd runs on its own machines.

@@ -1,5 +1,6 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Problem } from '../model/problem.js'
+import type { FindRecordedSpecs } from './absent-fields.js'
 import type { FindHost } from './host-addresses.js'
 import { loadLocatedFile } from './load.js'
 import { validateTogether } from './neighbours.js'
@@ -20,8 +21,9 @@ export interface LoadedFile {
 export const loadTogether = async (
   files: readonly string[],
   find?: FindHost,
+  findSpecs?: FindRecordedSpecs,
 ): Promise<LoadedFile[]> => {
-  const results = await Promise.all(files.map((file) => loadLocatedFile(file, find)))
+  const results = await Promise.all(files.map((file) => loadLocatedFile(file, find, findSpecs)))
   const validFiles = results.flatMap(({ cluster, locate }, index) =>
     cluster && locate ? [{ cluster, locate, index }] : [],
   )

@@ -10,6 +10,7 @@ import type { Cluster, HostedControlPlane } from '../model/cluster.js'
 import { type Position, type Problem, problem } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import type { ProblemNameWith } from '../model/problem-data.js'
+import { type FindRecordedSpecs, withAbsentFields } from './absent-fields.js'
 import { coerceToSchema } from './coerce.js'
 import { convert, convertHosted } from './convert.js'
 import { replaceDeprecatedValues } from './deprecated-values.js'
@@ -114,6 +115,7 @@ const listSyntaxProblems = (
 const readHostCluster = (
   wire: Wire,
   resolvedHosts: ResolvedHosts,
+  findSpecs: FindRecordedSpecs | undefined,
 ): { hosted?: HostedControlPlane; findings: Finding[] } => {
   const hostFile = wire.spec.controlPlane?.hosted?.cluster
   if (hostFile === undefined) return { findings: [] }
@@ -134,7 +136,7 @@ const readHostCluster = (
     return reportUnusable(describeReadError(error))
   }
 
-  const { cluster, problems } = loadText(text, hostFile, true, resolvedHosts)
+  const { cluster, problems } = loadText(text, hostFile, true, resolvedHosts, findSpecs)
   if (cluster) return { hosted: convertHosted(wire, cluster, hostFile), findings: [] }
 
   const firstError = problems.find((problem) => problem.severity === 'error')
@@ -156,15 +158,16 @@ const readHostCluster = (
 const lookUpInDns: FindHost = (_, host) => findInDns(host)
 
 /**
- * Like loadCluster. Also resolves host names, and returns the positions in the
- * file.
+ * Like loadCluster. Also resolves host names, and returns the positions in the file. Without
+ * `findSpecs`, the cluster counts as new.
  */
 export const loadLocated = (
   text: string,
   file: string,
   find: FindHost = lookUpInDns,
+  findSpecs?: FindRecordedSpecs,
 ): Promise<ClusterLoadResult> =>
-  loadResolvingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts), find)
+  loadResolvingHosts((resolvedHosts) => loadText(text, file, false, resolvedHosts, findSpecs), find)
 
 /**
  * `isHostCluster` is true for the host cluster of a hosted control plane, which cannot be hosted
@@ -175,6 +178,7 @@ const loadText = (
   file: string,
   isHostCluster: boolean,
   resolvedHosts: ResolvedHosts,
+  findSpecs?: FindRecordedSpecs,
 ): ClusterLoadResult => {
   const lines = new LineCounter()
   const getPosition = (offset: number) => positionAt(lines, file, offset)
@@ -227,11 +231,12 @@ const loadText = (
     return { problems: [problem('host-cluster-is-hosted', { file })] }
   }
 
-  const { hosted, findings: hostFindings } = readHostCluster(wire, resolvedHosts)
-  const cluster: Cluster = {
+  const { hosted, findings: hostFindings } = readHostCluster(wire, resolvedHosts, findSpecs)
+  const inFile: Cluster = {
     ...withHostNames(convert(wire, files), original),
     ...(hosted ? { hosted } : {}),
   }
+  const cluster = withAbsentFields(inFile, wire, findSpecs?.(inFile.name))
   const problems = sortByPosition(
     [...migration.findings, ...hostFindings, ...validate({ cluster, wire, files })].map(locate),
   )
@@ -258,6 +263,7 @@ export const loadCluster = (text: string, file: string): Omit<ClusterLoadResult,
 export const loadLocatedFile = async (
   path: string,
   find?: FindHost,
+  findSpecs?: FindRecordedSpecs,
 ): Promise<ClusterLoadResult> => {
   let bytes: Buffer
   try {
@@ -277,14 +283,15 @@ export const loadLocatedFile = async (
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
   }
 
-  return loadLocated(text, path, find)
+  return loadLocated(text, path, find, findSpecs)
 }
 
 /** Reads a cluster file and returns all problems with line and column. Never throws. */
 export const loadClusterFile = async (
   path: string,
   find?: FindHost,
+  findSpecs?: FindRecordedSpecs,
 ): Promise<Omit<ClusterLoadResult, 'locate'>> => {
-  const { locate: _, ...result } = await loadLocatedFile(path, find)
+  const { locate: _, ...result } = await loadLocatedFile(path, find, findSpecs)
   return result
 }

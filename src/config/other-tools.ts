@@ -31,7 +31,7 @@ export const otherToolFieldNames: Readonly<Record<string, string>> = {
   'controlPlane.extraArgs.apiServer':
     'apiServer kube_kubeadm_apiserver_extra_args oidc openidConnect kube_oidc_url',
   'controlPlane.files': 'extraVolumes auditPolicy staticAuditLog kubernetes_audit',
-  'security.profile': 'encryptionProviders kube_encrypt_secret_data',
+  'security.encryptSecrets': 'encryptionProviders kube_encrypt_secret_data',
   dns: 'coreDNS',
   'dns.enabled': 'dns.disabled',
   'dns.upstreams': 'nameservers upstream_dns_servers',

@@ -235,8 +235,7 @@ const spec = z
       .enum(timingNames as readonly [TimingName, ...TimingName[]])
       .meta({
         description:
-          'Profile for all detection times: fast = machines in one room, standard = in one city, wide-area = further apart.',
-        default: defaults.timing,
+          'Profile for all detection times: fast = machines in one room (new labs), standard = in one city (new clusters on hosts), wide-area = further apart; absent = a cluster keeps its own.',
       })
       .optional(),
     network: network.optional(),

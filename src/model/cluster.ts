@@ -222,6 +222,10 @@ export type Topology = 'stacked' | 'external-etcd' | 'user-etcd'
 export const listMachinesWithRole = (cluster: Cluster, role: Role): MachineSpec[] =>
   cluster.machines.filter((machine) => machine.roles.includes(role))
 
+/** Whether the file describes existing hosts, and not a lab. */
+export const hasSshSettings = ({ machines }: Cluster): boolean =>
+  machines.some(({ ssh }) => ssh !== undefined)
+
 export const controlPlanes = (cluster: Cluster): MachineSpec[] =>
   listMachinesWithRole(cluster, 'control-plane')
 

@@ -20,6 +20,8 @@ export interface Difference {
   action: 'create' | 'update' | 'delete'
   /** From the live version to the desired one, as a unified diff without a header. */
   lines: string[]
+  /** quorate has written it before, and it is missing or empty. */
+  isRepair?: true
 }
 
 /** A manual edit of a file or an object since quorate last wrote it. */

@@ -2,6 +2,7 @@
 // each feature and the user add to it (see part.ts).
 
 import { dirname } from 'node:path'
+import { encryptionControlPlane } from '../features/encryption/render.js'
 import { hardenedControlPlane } from '../features/hardening/render/profile.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 import { authenticationPart } from './authentication.js'
@@ -15,7 +16,12 @@ import { userAuditLog, userFiles } from './user-files.js'
  * Each feature that adds to the control plane. A later one replaces flags, variables and files of
  * the same name.
  */
-const features: readonly Feature[] = [hardenedControlPlane, apiServerProxy, cloudControlPlane]
+const features: readonly Feature[] = [
+  encryptionControlPlane,
+  hardenedControlPlane,
+  apiServerProxy,
+  cloudControlPlane,
+]
 
 /**
  * The audit log directory to mount. A user who puts the policy on the machines mounts it

@@ -274,7 +274,8 @@ const effects: Record<string, Effect> = {
       ),
     },
   },
-  'spec.security.profile': { value: 'hardened', text: 'encryption-provider-config' },
+  'spec.security.encryptSecrets': { value: true, text: 'encryption-provider-config' },
+  'spec.security.profile': { value: 'hardened', text: 'audit-policy-file' },
   'spec.controlPlane.patches': { value: ['etcd.yaml'], text: 'my-patch' },
   ...Object.fromEntries(
     Object.keys(flagFiles).map((field) => [

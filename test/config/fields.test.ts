@@ -14,6 +14,7 @@ const completeFile = renderInitialClusterFile({
   zones: 3,
   hardened: true,
 })
+  .replace('    profile: hardened\n', '    profile: hardened\n    encryptSecrets: true\n')
   .replace(
     '    plugin: routed\n',
     '    plugin: routed\n    machineSubnet: 10.99.0.0/24\n    dnsDomain: cluster.local\n    nodePortRange: 30000-32767\n    encapsulation: vxlan\n    mtu: 1450\n',

@@ -16,10 +16,3 @@ it('proposes a login and the profile standard for hosts, and fast for a lab', ()
   })
   expect(load(renderInitialClusterFile(options))).toEqual({ timing: 'fast', user: undefined })
 })
-
-it('leaves hosts without the field at fast, so that no existing cluster changes', () => {
-  expect(
-    load(renderInitialClusterFile({ ...options, hosts: true }).replace(/^ {2}timing: .*\n/m, ''))
-      .timing,
-  ).toBe('fast')
-})

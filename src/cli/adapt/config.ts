@@ -3,9 +3,11 @@ import { builtInCluster, renderInitialClusterFile } from '../../config/init.js'
 import { schemaText } from '../../config/json-schema.js'
 import { loadClusterFile } from '../../config/load.js'
 import { loadTogether } from '../../config/load-together.js'
+import { withProtections } from '../../config/protections/protections.js'
 import { toYaml } from '../../config/to-yaml.js'
 import { ProblemError } from '../../model/problem.js'
 import { findRecordedHost } from '../../operate/state/recorded-hosts.js'
+import { findRecordedSpecs } from '../../operate/state/recorded-specs.js'
 import type { ConfigOperations } from '../load.js'
 
 /**
@@ -13,9 +15,9 @@ import type { ConfigOperations } from '../load.js'
  * of the file's errors together.
  */
 const defaults = async (file: string | undefined): Promise<string> => {
-  if (file === undefined) return toYaml(builtInCluster())
+  if (file === undefined) return toYaml(withProtections(builtInCluster()))
 
-  const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
+  const { cluster, problems } = await loadClusterFile(file, findRecordedHost(), findRecordedSpecs())
   if (!cluster) {
     throw new AggregateError(
       problems
@@ -24,13 +26,13 @@ const defaults = async (file: string | undefined): Promise<string> => {
     )
   }
 
-  return toYaml(cluster)
+  return toYaml(findRecordedSpecs()(cluster.name) ? cluster : withProtections(cluster))
 }
 
 /** Implements `quorate init` and the `quorate config` commands. */
 const operations: ConfigOperations = {
   initText: (options) => renderInitialClusterFile(options),
-  readTogether: (files) => loadTogether(files, findRecordedHost()),
+  readTogether: (files) => loadTogether(files, findRecordedHost(), findRecordedSpecs()),
   defaults,
   fields: async () => fieldTable(),
   schema: async () => schemaText(),

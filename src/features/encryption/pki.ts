@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { ManagedFile } from '../../model/managed-file.js'
 import { replaceFile } from '../../pki/store.js'
-import { encryptsSecrets } from '../hardening/model.js'
+import { encryptsSecrets } from './model.js'
 import {
   type EncryptionKey,
   type EncryptionState,

@@ -36,9 +36,9 @@ the keys of this computer, the API servers could not read the stored Secrets. Fo
   'Q7103 encryption-keys-in-use': {
     title: "Secrets need quorate's keys",
     message:
-      'Secrets are encrypted with the keys of the hardened profile, which are missing from your encryption-provider-config; nothing was changed',
+      "Secrets are encrypted with quorate's keys, which are missing from your encryption-provider-config; nothing was changed",
     remedy:
-      'first use a file without the profile and without your flag, which decrypts them. Then add both',
+      'first apply a file without your flag and with spec.security.encryptSecrets: false, which decrypts them. Then add your flag',
     explain:
       "An API server has one configuration for encryption. With yours, it could not read what it has written with quorate's.",
     exit: 1,
@@ -46,13 +46,13 @@ the keys of this computer, the API servers could not read the stored Secrets. Fo
   'Q7104 own-encryption-in-use': {
     title: 'Secrets need your keys',
     message:
-      'the hardened profile would replace your encryption-provider-config ({where}); nothing was changed',
+      "quorate's encryption would replace your encryption-provider-config ({where}); nothing was changed",
     remedy:
-      'keep your flag encryption-provider-config in the cluster file; the profile then leaves the encryption to you',
+      'keep your flag encryption-provider-config in the cluster file; quorate then leaves the encryption to you',
     explain: `With quorate's keys, the API servers could not read the Secrets that yours have
 encrypted. To change to quorate's keys, put the provider identity first in your configuration, write
-all Secrets again, and apply a file without your flag and without the profile. Then add the
-profile.`,
+all Secrets again, and apply a file without your flag and with spec.security.encryptSecrets: false.
+Then set that field to true.`,
     exit: 1,
   },
   'Q7105 secret-not-rewritten': {
@@ -68,9 +68,9 @@ the previous key too, so every Secret stays readable.`,
     title: 'No encryption key to rotate',
     message: 'quorate has no encryption key for the Secrets of {cluster}, because {reason}',
     remedy:
-      'to encrypt them with a key of the profile, set spec.security.profile to hardened and run {apply}',
+      'to encrypt them with a key of quorate, set spec.security.encryptSecrets to true and run {apply}',
     explain:
-      'quorate replaces only the key of the hardened profile. It never changes your own encryption-provider-config.',
+      'quorate replaces only its own key. It never changes your own encryption-provider-config.',
     exit: 1,
   },
   'Q7107 keys-changed-during-backup': {

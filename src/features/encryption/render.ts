@@ -8,7 +8,8 @@ import { z } from 'zod'
 import { discardError } from '../../base/trace.js'
 import { parseRecord } from '../../config/record.js'
 import { problemError } from '../../model/problem.js'
-import { type PartFile, partPath } from '../../render/part.js'
+import { type Feature, type PartFile, partPath } from '../../render/part.js'
+import { encryptionFlag, encryptsSecrets } from './model.js'
 
 /** The form of unencrypted Secrets, named after the Kubernetes provider that stores them. */
 export const identityProvider = 'identity'
@@ -103,7 +104,8 @@ export const renderEncryptionConfig = ({ forms, keys }: EncryptionState): string
   })
 }
 
-export const encryptionConfig: PartFile = {
+const encryptionConfig: PartFile = {
+  // Also without the hardened profile: another name would restart the API servers that have it.
   name: 'hardened-encryption.yaml',
   secret: async ({ dir, readOnly }) => {
     const encryption = await readEncryption(dir)
@@ -115,3 +117,10 @@ export const encryptionConfig: PartFile = {
 }
 
 export const encryptionConfigPath = partPath(encryptionConfig.name)
+
+export const encryptionControlPlane: Feature = (cluster) =>
+  encryptsSecrets(cluster)
+    ? {
+        apiServer: { flags: { [encryptionFlag]: encryptionConfigPath }, files: [encryptionConfig] },
+      }
+    : {}

@@ -5,7 +5,7 @@ export const fastFailoverSettings = {
     .boolean()
     .meta({
       description:
-        "Whether the control planes probe the nodes, and take the pods of a lost node out of their Services within seconds. Absent = Services use them until the node's grace period has passed.",
+        'Whether the control planes probe the nodes, and take the pods of a lost node out of their Services within seconds. Absent = what the cluster has; for a new one, true with ssh if the timing allows it.',
     })
     .optional(),
 }

@@ -9,15 +9,6 @@ export const isHardened = ({ security }: Pick<Cluster, 'security'>): boolean =>
 export const listUserApiServerFlags = ({ extraArgs, controlPlane }: Cluster): string[] =>
   Object.keys({ ...extraArgs?.apiServer, ...controlPlane?.files?.apiServer })
 
-export const encryptionFlag = 'encryption-provider-config'
-
-export const hasUserEncryption = (cluster: Cluster): boolean =>
-  listUserApiServerFlags(cluster).includes(encryptionFlag)
-
-/** Whether Secrets are encrypted with keys that quorate manages. */
-export const encryptsSecrets = (cluster: Cluster): boolean =>
-  isHardened(cluster) && !hasUserEncryption(cluster)
-
 export const hasUserAdmission = (cluster: Cluster): boolean =>
   listUserApiServerFlags(cluster).includes('admission-control-config-file')
 

@@ -4,8 +4,9 @@ import type { CodeEntries } from '../../model/problem.js'
 export const hardeningCodes = {
   'Q1780 profile-needs-machines': {
     title: 'No hardened profile for a hosted control plane',
-    message: 'the hardened profile needs control planes on machines, and this one is hosted',
-    remedy: 'remove spec.security.profile, and set the flags that you need in spec.controlPlane',
+    message:
+      'the hardened profile and encryptSecrets need control planes on machines, and this one is hosted',
+    remedy: 'remove spec.security, and set the flags that you need in spec.controlPlane',
     explain: `The control planes keep the audit log on their disks, and the keys of Secrets for
 other operators and for backups. The pods of a hosted control plane can do neither. Their host
 cluster can have the profile.`,

@@ -390,6 +390,15 @@ The control planes store the last applied file together with a number that incre
 change.`,
     exit: 1,
   },
+  'Q4099 file-describes-lab': {
+    title: 'The file describes a lab',
+    message: '{file} has no ssh settings, so it describes a lab; no host was contacted',
+    remedy: 'to build the lab, run quorate up {file}. For existing hosts, add spec.ssh',
+    explain: `The addresses of a lab exist only on this computer. On your network, they may belong to
+other machines. With ssh: {} the login comes from your ssh_config. If another computer has built
+the cluster on hosts from this file, run quorate adopt USER@HOST first.`,
+    exit: 2,
+  },
   'Q4052 cluster-in-two-places': {
     title: 'Cluster exists in a lab and on hosts',
     message: '{cluster} exists both as a lab on this computer and on existing hosts',

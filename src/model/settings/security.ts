@@ -7,8 +7,15 @@ export const securitySettings = {
         .enum(['none', 'hardened'])
         .meta({
           description:
-            'hardened: encrypted Secrets, an audit log, the Pod Security level baseline, and settings of the CIS benchmark.',
+            'hardened: an audit log, the Pod Security level baseline, and settings of the CIS benchmark. A cluster keeps it until this is none.',
           default: 'none',
+        })
+        .optional(),
+      encryptSecrets: z
+        .boolean()
+        .meta({
+          description:
+            'Whether quorate encrypts Secrets in etcd; false decrypts them. Absent = yes, except with your own encryption-provider-config, a hosted control plane or an external etcd.',
         })
         .optional(),
     })

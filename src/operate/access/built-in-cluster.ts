@@ -17,20 +17,16 @@ import { getStateDir } from '../state/state.js'
 const minCpuPowerForFastProfile = 0.7
 
 /**
- * The built-in cluster with the timing profile of its lab, and with fast failover only if that lab
- * has it. Undefined if there is no such lab yet.
+ * The lab with the name of the built-in cluster, as it was last applied. It may come from a file in
+ * another directory, and must not lose what that file declares.
  */
-const findExistingLab = async (cluster: Cluster): Promise<Cluster | undefined> => {
-  const state = getStateDir(cluster.name, 'lab')
+const findExistingLab = async ({ name }: Cluster): Promise<Cluster | undefined> => {
+  const state = getStateDir(name, 'lab')
   const record = (await readIntended(state)) ?? (await readApplied(state))
-  if (!record) return undefined
-
-  const { timing, fastFailover } = record.cluster
-  const { fastFailover: _default, ...otherFields } = cluster
-  return { ...otherFields, timing, ...(fastFailover ? { fastFailover } : {}) }
+  return record?.goal ?? record?.cluster
 }
 
-/** Loads the built-in cluster. If its lab exists, it keeps the settings of that lab. */
+/** Loads the built-in cluster, or its lab if that exists. */
 export const resolveBuiltInCluster = async (): Promise<Cluster> => {
   const cluster = builtInCluster()
   return (await findExistingLab(cluster)) ?? cluster
@@ -45,14 +41,14 @@ export const fitBuiltInCluster = async (
   measurePower: () => number = measureCpuPower,
 ): Promise<Cluster> => {
   const cluster = builtInCluster()
+  const existingLab = await findExistingLab(cluster)
+  if (existingLab) return existingLab
+
   if (!fitsDefaultCluster()) {
     const memoryMiB = Math.round(totalmem() / 2 ** 20)
     const text = `this computer has ${memoryMiB} MiB of memory: the built-in cluster has ${cluster.machines.length} machines here, each with every role. From ${defaultClusterMemoryBytes / 2 ** 30} GiB on it has seven`
     emit({ type: 'note', level: 'info', text })
   }
-
-  const existingLab = await findExistingLab(cluster)
-  if (existingLab) return existingLab
 
   const cpuPower = measurePower()
   if (cpuPower >= minCpuPowerForFastProfile) return cluster

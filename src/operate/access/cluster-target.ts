@@ -6,6 +6,7 @@ import type { Fleet } from '../../machine/fleet.js'
 import { createSshFleet } from '../../machine/ssh-fleet.js'
 import {
   type Cluster,
+  hasSshSettings,
   isSameMachine,
   type MachineSpec,
   type SshAccess,
@@ -41,10 +42,8 @@ export interface Target {
  * An existing cluster keeps the provider that it was created with, whatever the file says now. A
  * new cluster uses existing hosts if its file has SSH settings. Throws cluster-in-two-places.
  */
-export const chooseProviderName = (cluster: Cluster): ProviderName => {
-  const hasSshSettings = cluster.machines.some((machine) => machine.ssh !== undefined)
-  return findProviderName(cluster.name) ?? (hasSshSettings ? 'hosts' : 'lab')
-}
+export const chooseProviderName = (cluster: Cluster): ProviderName =>
+  findProviderName(cluster.name) ?? (hasSshSettings(cluster) ? 'hosts' : 'lab')
 
 /**
  * Kubernetes version of the last change of this cluster. Undefined if there was none from this

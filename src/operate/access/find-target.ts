@@ -3,13 +3,14 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { withPass } from '../../base/pass.js'
-import { type Cluster, isSameMachine } from '../../model/cluster.js'
+import { type Cluster, hasSshSettings, isSameMachine } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { problem, problemError } from '../../model/problem.js'
 import type { CommandOptions, Permissions } from '../options.js'
 import { readApplied, readIntended, readPossibleSpecs } from '../state/applied.js'
 import type { ChangeRecord } from '../state/change-record.js'
 import { readObserved, requireNotObserved } from '../state/observed.js'
+import { findRecordedSpecs } from '../state/recorded-specs.js'
 import { findProviderName, getStateDir, type ProviderName, type StateDir } from '../state/state.js'
 import {
   chooseProviderName,
@@ -91,6 +92,20 @@ export const findTarget = async (
   const target = await resolveTarget(fileOrName, emit, onlyProvider, readLastStarted)
   await requireNotObserved(target.state)
   return target
+}
+
+/**
+ * Loads a cluster file for a command that works on existing hosts. Throws file-describes-lab for a
+ * file without `ssh`, whose addresses may be anybody's, unless that cluster exists on hosts.
+ */
+export const loadHostsTarget = async (file: string, emit: Emit): Promise<Target> => {
+  const cluster = await loadClusterOrDefault(file, emit, 'hosts')
+  const isForLab = cluster.machines.length > 0 && !hasSshSettings(cluster)
+  if (isForLab && !findRecordedSpecs('hosts')(cluster.name)) {
+    throw problemError('file-describes-lab', { file })
+  }
+
+  return createTarget(cluster, 'hosts')
 }
 
 /** Like `findTarget`, but accepts an observed cluster, which can be backed up too. */

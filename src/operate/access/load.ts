@@ -5,6 +5,7 @@ import type { Emit } from '../../model/event.js'
 import { ProblemError } from '../../model/problem.js'
 import { requireNotObserved } from '../state/observed.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
+import { findRecordedSpecs } from '../state/recorded-specs.js'
 import { getStateDir, type ProviderName } from '../state/state.js'
 import { resolveBuiltInCluster } from './built-in-cluster.js'
 
@@ -28,7 +29,11 @@ export const loadClusterOrDefault = async (
 
   await refuseObservedName(file)
 
-  const { cluster, problems } = await loadClusterFile(file, findRecordedHost(onlyProvider))
+  const { cluster, problems } = await loadClusterFile(
+    file,
+    findRecordedHost(onlyProvider),
+    findRecordedSpecs(onlyProvider),
+  )
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (errors.length > 0 || !cluster) {
     throw new AggregateError(errors.map((error) => new ProblemError(error)))

@@ -9,6 +9,7 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { describeError } from '../../base/describe-error.js'
 import { toYaml } from '../../config/to-yaml.js'
 import { parseSshRoute } from '../../discover/logins.js'
+import { encryptsSecrets } from '../../features/encryption/model.js'
 import { adoptEncryption } from '../../features/encryption/pki.js'
 import {
   parseEncryption,
@@ -16,7 +17,6 @@ import {
   sharedKeysPath,
   unencrypted,
 } from '../../features/encryption/render.js'
-import { encryptsSecrets } from '../../features/hardening/model.js'
 import { type TakeoverRequest, takeOver } from '../../features/takeover/operate/take-over.js'
 import { getControlDir } from '../../machine/control-dir.js'
 import type { Machine } from '../../machine/machine.js'

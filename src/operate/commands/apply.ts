@@ -1,12 +1,26 @@
 import { fitBuiltInCluster } from '../access/built-in-cluster.js'
-import { createTarget } from '../access/cluster-target.js'
+import { createTarget, type Target } from '../access/cluster-target.js'
+import { loadHostsTarget } from '../access/find-target.js'
 import { loadClusterOrDefault } from '../access/load.js'
+import type { Intent } from '../change/command.js'
 import { runChange } from '../change/path.js'
+import { withDefaults } from '../defaults/switch-on.js'
 import type { ApplyOptions } from '../options.js'
-import { buildApplyCommand } from '../reconcile/apply.js'
+import { buildApplyCommand, buildApplyProposal } from '../reconcile/apply.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 
 export type { ApplyResult }
+
+const applyFile = async (
+  commandName: string,
+  target: Target,
+  intent: Omit<Intent, 'kind'>,
+  options: ApplyOptions,
+): Promise<ApplyResult> => {
+  const proposal = buildApplyProposal(intent, { addons: 'all' })
+  const command = buildApplyCommand(commandName, intent, { addons: 'all' })
+  return runChange(command, await withDefaults(target, proposal, options), options)
+}
 
 /**
  * Creates the lab machines and builds the cluster on them. Runs only missing steps. Throws the
@@ -17,20 +31,14 @@ export const up = async (file: string | undefined, options: ApplyOptions): Promi
     ? fitBuiltInCluster(options.emit)
     : loadClusterOrDefault(file, options.emit, 'lab'))
 
-  const command = buildApplyCommand(
-    'up',
-    { file, version: 'newer', leaving: 'any' },
-    { addons: 'all' },
-  )
-  return runChange(command, createTarget(cluster, 'lab'), options)
+  const target = createTarget(cluster, 'lab')
+  return applyFile('up', target, { file, version: 'newer', leaving: 'any' }, options)
 }
 
 /** Builds or changes the cluster on existing hosts, so that it matches the cluster file. */
 export const apply = async (file: string, options: ApplyOptions): Promise<ApplyResult> => {
-  const cluster = await loadClusterOrDefault(file, options.emit, 'hosts')
-  const target = createTarget(cluster, 'hosts')
+  const target = await loadHostsTarget(file, options.emit)
 
   const leaving = options.removeMachines ? 'any' : []
-  const command = buildApplyCommand('apply', { file, version: 'newer', leaving }, { addons: 'all' })
-  return runChange(command, target, options)
+  return applyFile('apply', target, { file, version: 'newer', leaving }, options)
 }

@@ -9,6 +9,7 @@ import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError, problemError } from '../../model/problem.js'
 import { refuseObservedName } from '../access/load.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
+import { findRecordedSpecs } from '../state/recorded-specs.js'
 
 export interface EditedFile {
   cluster: Cluster
@@ -34,7 +35,12 @@ const loadValidCluster = async (
   text: string,
   explain?: ExplainErrors,
 ): Promise<Cluster> => {
-  const { cluster, problems } = await loadLocated(text, file, findRecordedHost())
+  const { cluster, problems } = await loadLocated(
+    text,
+    file,
+    findRecordedHost(),
+    findRecordedSpecs(),
+  )
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (cluster && errors.length === 0) return cluster
 

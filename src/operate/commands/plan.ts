@@ -2,6 +2,7 @@ import type { Cluster } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'
 import { findTarget } from '../access/find-target.js'
 import { previewChange } from '../change/path.js'
+import { withDefaults } from '../defaults/switch-on.js'
 import type { PlanOptions } from '../options.js'
 import { buildApplyProposal } from '../reconcile/apply.js'
 
@@ -12,9 +13,10 @@ export const plan = async (
   file: string | undefined,
   options: PlanOptions,
 ): Promise<{ cluster: Cluster; plan: Plan }> => {
-  const target = await findTarget(file, options.emit)
-  const leaving = target.provider.provisioner ? 'any' : []
+  const inFile = await findTarget(file, options.emit)
+  const leaving = inFile.provider.provisioner ? 'any' : []
   const proposal = buildApplyProposal({ file, version: 'newer', leaving }, { addons: 'all' })
 
+  const target = await withDefaults(inFile, proposal, options)
   return { cluster: target.cluster, plan: await previewChange(proposal, target, options) }
 }

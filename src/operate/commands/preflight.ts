@@ -1,10 +1,10 @@
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError } from '../../model/problem.js'
 import { inspectQueues } from '../../preflight/queue.js'
-import { createTarget } from '../access/cluster-target.js'
-import { loadClusterOrDefault } from '../access/load.js'
+import { loadHostsTarget } from '../access/find-target.js'
 import { requireOwnership } from '../access/ownership.js'
 import { runAsStage } from '../change/stages.js'
+import { withDefaultsIfNew } from '../defaults/switch-on.js'
 import type { PlanOptions } from '../options.js'
 import { type HostResult, inspectHosts } from '../reconcile/validation/inspect-hosts.js'
 
@@ -24,7 +24,7 @@ const extractProblems = (error: unknown): Problem[] => {
 /** Checks whether the hosts in a file can form a cluster. Changes nothing. */
 export const preflight = async (file: string, options: PlanOptions): Promise<PreflightResult> => {
   const startedMs = performance.now()
-  const target = createTarget(await loadClusterOrDefault(file, options.emit, 'hosts'), 'hosts')
+  const target = await withDefaultsIfNew(await loadHostsTarget(file, options.emit))
   const { cluster, fleet } = target
 
   try {

@@ -84,7 +84,7 @@ const clusterExists = (cluster: string, providerName: ProviderName): boolean =>
  * After a rehearsal in a lab, the same file or name can mean the lab or the hosts. $QUORATE_PLACE
  * selects one for all commands.
  */
-const getProviderFromEnv = (): ProviderName | undefined => {
+export const getProviderFromEnv = (): ProviderName | undefined => {
   const choice = process.env.QUORATE_PLACE
   if (!choice) return undefined
   if (choice === 'lab' || choice === 'hosts') return choice

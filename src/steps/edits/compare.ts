@@ -89,6 +89,7 @@ export const compareThreeWay = (
 ): Comparison => {
   if (live === desired) return { action: 'none', setAside: false }
 
+  const isDamaged = live === undefined || live.replaceAll('\0', '').trim() === ''
   const planWrite = ({ setAside }: { setAside: boolean }): Comparison => ({
     action: 'write',
     setAside,
@@ -96,10 +97,10 @@ export const compareThreeWay = (
       of: subject,
       action: live === undefined ? 'create' : 'update',
       lines: live === undefined ? [] : diffLines(live, desired),
+      ...(isDamaged && written?.trim() ? { isRepair: true } : {}),
     },
   })
 
-  const isDamaged = live === undefined || live.replaceAll('\0', '').trim() === ''
   if (isDamaged || live === written) return planWrite({ setAside: false })
   if (written === undefined) return planWrite({ setAside: true })
 

@@ -33,11 +33,17 @@ const compareFile = async (
   const { path } = file
   const exists = facts.files[path] !== undefined
   if (!exists || !facts.reachable || isCredential(file)) {
+    const isLost = !exists && facts.files[recordPath(path)] !== undefined
     return {
       file,
       action: 'write',
       setAside: false,
-      difference: { of: path, action: exists ? 'update' : 'create', lines: [] },
+      difference: {
+        of: path,
+        action: exists ? 'update' : 'create',
+        lines: [],
+        ...(isLost ? { isRepair: true } : {}),
+      },
     }
   }
 

@@ -195,10 +195,11 @@ export const reviewObjects = async (
  */
 const findDifference = async (
   client: Client,
-  { live, applied, isRecorded, edits }: ObjectReview,
+  { live, written, applied, isRecorded, edits }: ObjectReview,
 ): Promise<Difference | undefined> => {
   const name = formatObjectName(applied)
-  if (!live) return { of: name, action: 'create', lines: [] }
+  if (!live)
+    return { of: name, action: 'create', lines: [], ...(written ? { isRepair: true } : {}) }
 
   const isUpToDate =
     isRecorded &&

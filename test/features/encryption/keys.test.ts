@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
+import { encryptsSecrets } from '../../../src/features/encryption/model.js'
 import { withEncryptionRounds } from '../../../src/features/encryption/operate/phases.js'
 import { importBackupEncryptionKeys } from '../../../src/features/encryption/operate/restore.js'
 import { validateEncryption } from '../../../src/features/encryption/operate/validate.js'
@@ -20,7 +21,6 @@ import {
   serializeSharedKeys,
   sharedKeysPath,
 } from '../../../src/features/encryption/render.js'
-import { encryptsSecrets } from '../../../src/features/hardening/model.js'
 import { mergeComponentParts } from '../../../src/render/control-plane-parts.js'
 import { stacked } from '../../render/support/clusters.js'
 import { fakeFleet } from '../../support/fake-machine.js'

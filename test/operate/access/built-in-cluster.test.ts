@@ -32,11 +32,14 @@ const fit = async (power: number) => {
   return { timing, warnings }
 }
 
-const recordLab = (timing: string) => {
+const recordLab = (timing: string, fields = {}) => {
   const record = JSON.parse(readFileSync('test/fixtures/records/2026-12-23.json', 'utf8'))
   const { cluster } = getStateDir('demo', 'lab')
   mkdirSync(dirname(cluster), { recursive: true })
-  writeFileSync(cluster, JSON.stringify({ ...record, cluster: { ...record.cluster, timing } }))
+  writeFileSync(
+    cluster,
+    JSON.stringify({ ...record, cluster: { ...record.cluster, timing, ...fields } }),
+  )
 }
 
 it('gives a new lab on a slow computer the standard timing profile, with a warning', async () => {
@@ -73,4 +76,11 @@ it('gives only a new lab fast failover', async () => {
 
   recordLab('fast')
   expect(await resolveBuiltInCluster()).not.toHaveProperty('fastFailover')
+})
+
+it('does not replace a lab that was built from a file', async () => {
+  const addons = { manifests: ['/home/ada/shop.yaml'] }
+  recordLab('fast', { addons, dns: { replicas: 3 } })
+
+  expect(await fitBuiltInCluster(() => {})).toMatchObject({ addons, dns: { replicas: 3 } })
 })

@@ -157,15 +157,13 @@ export const apiServerControls: readonly Control[] = [
     title: 'The API server has keys for data at rest',
     test: {
       ...testFlags(isSet, 'encryption-provider-config'),
-      field: 'spec.controlPlane.files.apiServer.encryption-provider-config',
+      field: 'spec.security.encryptSecrets',
     },
-    profile: true,
   },
   {
     id: '1.2.28',
     title: 'Each Secret in etcd is encrypted',
-    test: encryptedSecretsTest,
-    profile: true,
+    test: { ...encryptedSecretsTest, field: 'spec.security.encryptSecrets' },
   },
   {
     id: '1.2.29',

@@ -8,7 +8,7 @@ import type { KeyEdit, Preparation, Round } from '../../../operate/reconcile/pla
 import type { StateDir } from '../../../operate/state/state.js'
 import { phase, type Stage } from '../../../plan/phases.js'
 import type { StepWork } from '../../../steps/step.js'
-import { encryptsSecrets } from '../../hardening/model.js'
+import { encryptsSecrets } from '../model.js'
 import {
   generateEncryptionKey,
   isSettled,
@@ -35,7 +35,7 @@ const beginKeyChange = (
   if (!encryptsSecrets(cluster)) {
     if (writesPlain(from) && from.next === undefined) return from
 
-    // A key that no Secret uses yet is dropped at once. The profile may be the reason why the last
+    // A key that no Secret uses yet is dropped at once. Encryption may be the reason why the last
     // change failed, so it is not applied again.
     const isKeyUnused = writesPlain(from) && from.forms.length === 2
     return isKeyUnused ? withoutOldKeys(from) : withWriteForm(from, identityProvider)
@@ -49,13 +49,10 @@ const beginKeyChange = (
     : withReadKey(from, generateEncryptionKey())
 }
 
-/**
- * A cluster keeps the hardened profile until its Secrets are decrypted, so that its records show
- * that it needs the keys.
- */
-const withProfileIfEncrypted = (cluster: Cluster, { keys }: EncryptionState): Cluster =>
+/** The records of a cluster show that it needs the keys, until its Secrets are decrypted. */
+const withEncryptionIfNeeded = (cluster: Cluster, { keys }: EncryptionState): Cluster =>
   keys.length > 0 && !encryptsSecrets(cluster)
-    ? { ...cluster, security: { ...cluster.security, profile: 'hardened' } }
+    ? { ...cluster, security: { ...cluster.security, encryptSecrets: true } }
     : cluster
 
 const toKeyEdit =
@@ -109,7 +106,7 @@ export const withEncryptionRounds = async (
     const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [toKeyEdit(next)])]
     keys = next
 
-    const cluster = withProfileIfEncrypted(round.cluster, keys)
+    const cluster = withEncryptionIfNeeded(round.cluster, keys)
     return {
       ...round,
       keyEdits,

@@ -8,7 +8,7 @@ import {
   getBackupAppliedChange,
   getBackupUnfinishedChange,
 } from '../../../operate/state/saved-cluster.js'
-import { encryptsSecrets, hasUserEncryption } from '../../hardening/model.js'
+import { encryptsSecrets, hasUserEncryption } from '../model.js'
 import { generateEncryptionKey, saveEncryption, startWithKey, withBackupKeys } from '../pki.js'
 import {
   type EncryptionState,

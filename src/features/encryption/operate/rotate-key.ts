@@ -8,7 +8,7 @@ import type { ApplyOptions } from '../../../operate/options.js'
 import { buildApplyCommand } from '../../../operate/reconcile/apply.js'
 import type { KeyEdit } from '../../../operate/reconcile/plan/round.js'
 import { withoutOtherEdits } from '../../../operate/reconcile/validation/other-edits.js'
-import { encryptsSecrets, hasUserEncryption } from '../../hardening/model.js'
+import { encryptsSecrets, hasUserEncryption } from '../model.js'
 import { generateEncryptionKey, saveEncryption, withReadKey } from '../pki.js'
 import { readEncryption } from '../render.js'
 
@@ -42,7 +42,7 @@ export const rotateKey = async (
     if (!keys) {
       const reason = hasUserEncryption(cluster)
         ? 'it uses your own encryption-provider-config'
-        : 'it does not have the hardened profile'
+        : 'it does not encrypt them'
       throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
     }
 

@@ -7,7 +7,7 @@ import { type Problem, problem } from '../../../model/problem.js'
 import type { ChangeContext } from '../../../operate/change/context.js'
 import { getStaticPodPath } from '../../../steps/static-pods/files.js'
 import { getManifestCommand } from '../../../steps/static-pods/manifest.js'
-import { encryptionFlag, encryptsSecrets, hasUserEncryption } from '../../hardening/model.js'
+import { encryptionFlag, encryptsSecrets, hasUserEncryption } from '../model.js'
 import {
   type EncryptionState,
   encryptionConfigPath,

@@ -2,11 +2,41 @@ import { mapWithConcurrency } from '../../../base/concurrency.js'
 import { describeError } from '../../../base/describe-error.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError } from '../../../client/kubernetes-error.js'
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { type ApiAccess, queryApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
 
 /** Low enough that users' requests do not queue behind the rewrites. */
 const concurrency = 4
+
+const listSecrets = async (access: ApiAccess): Promise<KubernetesObject[]> => {
+  const { items } = await queryApiServer(access, (client) =>
+    client.list('/api/v1/secrets', { metadataOnly: true, deadlineMs: 60_000 }),
+  )
+  return items
+}
+
+/**
+ * Tries the rewrite as a dry run, on one Secret of each namespace, because webhooks usually select
+ * by namespace. Returns the first that is rejected, as NAMESPACE/NAME.
+ */
+export const findUnwritableSecret = async (access: ApiAccess): Promise<string | undefined> => {
+  const secrets = await listSecrets(access)
+  const samples = new Map(secrets.map(({ metadata }) => [metadata.namespace, metadata.name]))
+
+  for (const [namespace, name] of samples) {
+    const path = `/api/v1/namespaces/${namespace}/secrets/${name}?dryRun=All`
+    try {
+      await queryApiServer(access, (client) => client.patch(path, {}, { deadlineMs: 30_000 }))
+    } catch (error) {
+      access.signal?.throwIfAborted()
+      discardError(error)
+      return `${namespace}/${name}`
+    }
+  }
+
+  return undefined
+}
 
 /**
  * Rewrites every Secret with the API servers' current encryption provider, and returns the number
@@ -18,9 +48,7 @@ export const rewriteSecrets = async (
   access: ApiAccess,
   onProgress: (done: number, total: number) => void = () => {},
 ): Promise<number> => {
-  const { items } = await queryApiServer(access, (client) =>
-    client.list('/api/v1/secrets', { metadataOnly: true, deadlineMs: 60_000 }),
-  )
+  const items = await listSecrets(access)
   let done = 0
 
   await mapWithConcurrency(items, concurrency, async ({ metadata: { namespace, name } }) => {

@@ -2,7 +2,6 @@
 // objects during or after the rolling restart. A "cipher" is a provider with one key.
 
 import { fallBackTo } from '../../../base/trace.js'
-import { encryptionFlag } from '../../../config/flag-files.js'
 import { readMemberListWithin } from '../../../etcd/members.js'
 import type { Machine } from '../../../machine/machine.js'
 import { controlPlanes } from '../../../model/cluster.js'
@@ -19,6 +18,7 @@ import {
   findObjectUsingCipher,
   parseEncryptionResources,
 } from '../etcd.js'
+import { encryptionFlag } from '../model.js'
 
 export const userEncryptionConfigPath = partPath(encryptionFlag)
 

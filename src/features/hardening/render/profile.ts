@@ -3,9 +3,7 @@
 import type { Cluster } from '../../../model/cluster.js'
 import { renderAdmissionConfig } from '../../../render/admission.js'
 import { type ControlPlanePart, type PartFile, partPath } from '../../../render/part.js'
-import { encryptionConfig } from '../../encryption/render.js'
 import {
-  encryptionFlag,
   enforcesBaseline,
   findUserAuthenticationFlag,
   isHardened,
@@ -51,7 +49,6 @@ export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
 
   const userFlags = listUserApiServerFlags(cluster)
   const files = Object.entries<PartFile>({
-    [encryptionFlag]: encryptionConfig,
     'audit-policy-file': { name: 'hardened-audit-policy.yaml', content: renderAuditPolicy() },
     'admission-control-config-file': {
       name: 'hardened-admission.yaml',

@@ -3,8 +3,9 @@ import { kubeletUnitPath } from '../../../render/systemd.js'
 import { kubeletConfigPath } from '../../../render/worker-kubelet.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
+import { encryptsSecrets } from '../../encryption/model.js'
 import { sharedKeysPath } from '../../encryption/render.js'
-import { encryptsSecrets, isHardened } from '../model.js'
+import { isHardened } from '../model.js'
 
 /**
  * The files of CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin create some of

@@ -1,0 +1,21 @@
+import type { Cluster } from '../../model/cluster.js'
+import { encryption } from './encryption.js'
+import type { Protection } from './protection.js'
+
+export const protections = {
+  encryption,
+} satisfies Record<string, Protection>
+
+export type ProtectionName = keyof typeof protections
+
+export const listUndecidedProtections = (cluster: Cluster): ProtectionName[] =>
+  (Object.keys(protections) as ProtectionName[]).filter((name) =>
+    protections[name].isUndecided(cluster),
+  )
+
+/** Switches on every protection about which the file says nothing, as for a new cluster. */
+export const withProtections = (cluster: Cluster): Cluster =>
+  listUndecidedProtections(cluster).reduce(
+    (result, name) => protections[name].switchOn(result),
+    cluster,
+  )
