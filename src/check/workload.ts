@@ -116,6 +116,9 @@ const evaluateConnections =
       const nodeResponses = responses.filter(({ node }) => node === name)
       if (nodeResponses.length === 0) return findingUnknown(name, 'its probe pod was not queried')
 
+      const untested = nodeResponses.find(({ isUntested }) => isUntested)
+      if (untested) return findingUnknown(name, `its probe pod was not queried: ${untested.detail}`)
+
       const failure = nodeResponses.find((response) => !response.ok && !mayBeBlocked(response))
       return failure ? findingFailed(name, `${failure.target}: ${failure.detail}`) : findingOk(name)
     })

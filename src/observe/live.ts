@@ -170,4 +170,6 @@ export interface ProbeResponse {
   ok: boolean
   /** The response or the error. */
   detail: string
+  /** The test could not be started on the pod's machine. */
+  isUntested?: true
 }

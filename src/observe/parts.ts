@@ -424,7 +424,7 @@ const collectProbes = async (ctx: PartContext): Promise<PartObservation> => {
   // Fails over late: connections inside the cluster take time, and a second API server would only
   // test the same pods again.
   const probes = await ctx.connections.anyServer.request(
-    (client, signal) => queryProbes(client, ctx.cluster, { deadlineMs: ctx.deadlineMs, signal }),
+    (client, signal) => queryProbes(client, ctx, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
     ctx.deadlineMs,
   )

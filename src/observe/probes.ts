@@ -1,5 +1,6 @@
 // Tests pod networking, Services and DNS from inside the cluster. The "probes" are the pods of
-// quorate's agnhost DaemonSet (not kubelet probes), which open connections on request.
+// quorate's agnhost DaemonSet (not kubelet probes). They take no commands, so a script on their
+// machine opens the connections from their network namespace.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { describeError } from '../base/describe-error.js'
@@ -7,10 +8,14 @@ import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { Service } from '../client/kubernetes-network.js'
 import type { LiveObject } from '../client/kubernetes-object.js'
+import type { Pod } from '../client/kubernetes-pod.js'
 import { isDualStack } from '../features/dual-stack/model.js'
+import type { Fleet } from '../machine/fleet.js'
+import { guestScript } from '../machine/guest-script.js'
 import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
+import { guestFile } from '../package.js'
 import { hasKnownDns } from '../render/cluster-dns.js'
 import { probeName, probeNamespace, probePort } from '../render/probe.js'
 import type { ProbeResponse } from './live.js'
@@ -24,57 +29,91 @@ export const isProbePod = (pod: PodFacts): boolean =>
 export const listProbedMachines = (cluster: Cluster): MachineSpec[] =>
   workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
 
+/** A pod that runs the server of the probes. */
+export interface TestPod extends PodFacts {
+  uid: string
+}
+
+export const toTestPod = (pod: Pod): TestPod => ({
+  ...toPodFacts(pod),
+  uid: pod.metadata.uid ?? '',
+})
+
+export interface ProbeAccess {
+  cluster: Cluster
+  fleet: Pick<Fleet, 'machine'>
+}
+
+type ProbeOptions = CallOptions & { deadlineMs: number }
+
 interface ConnectionTest {
   targetKind: ProbeResponse['targetKind']
   target: string
-  host: string
-  port: number
-  request: string
+  url: string
   isExpected(response: string): boolean
 }
 
-/** Makes the pod open a connection and returns the response (GET /dial of agnhost's netexec). */
-const runConnectionTest = async (
+const formatUrl = (host: string, port: number): string =>
+  `http://${host.includes(':') ? `[${host}]` : host}:${port}/hostname`
+
+/** For the SSH session, and the start of the script. */
+const scriptMarginMs = 3500
+
+/** Why the API server does not reach the pod, as it must reach webhooks. Undefined if it does. */
+const findProxyFailure = async (
   client: KubernetesClient,
-  pod: PodFacts,
-  test: ConnectionTest,
+  { namespace, name }: PodFacts,
   options: CallOptions,
-): Promise<ProbeResponse> => {
-  const query = new URLSearchParams({
-    host: test.host,
-    port: String(test.port),
-    request: test.request,
-    protocol: 'http',
-    tries: '1',
+): Promise<string | undefined> => {
+  try {
+    const pod = { namespace, name, port: probePort }
+    const { status, body } = await client.proxyPod(pod, '/hostname', options)
+    if (status === 200) return undefined
+
+    return body.toString('utf8').trim().slice(0, 200) || `HTTP ${status}`
+  } catch (error) {
+    options.signal?.throwIfAborted()
+    return describeError(error)
+  }
+}
+
+/** Returns a response for each test. Throws only the reason of the caller's signal. */
+const runConnectionTests = async (
+  client: KubernetesClient,
+  { fleet }: ProbeAccess,
+  pod: TestPod,
+  tests: readonly ConnectionTest[],
+  options: ProbeOptions,
+): Promise<ProbeResponse[]> => {
+  const { node = '' } = pod
+  const { deadlineMs, signal } = options
+  const failAll = (detail: string): ProbeResponse[] =>
+    tests.map(({ targetKind, target }) => ({ node, targetKind, target, ok: false, detail }))
+
+  const proxyFailure = await findProxyFailure(client, pod, options)
+  if (proxyFailure) return failAll(proxyFailure)
+
+  const script = guestScript('observe/pod-connections.sh', {
+    pod: pod.uid,
+    targets: tests.map(({ url }) => url).join(' '),
+    seconds: deadlineMs / 1000,
+    program: guestFile('observe/pod-connections.pl'),
   })
 
-  const identity = { node: pod.node ?? '', targetKind: test.targetKind, target: test.target }
   try {
-    const response = await client.proxyPod(
-      { namespace: pod.namespace, name: pod.name, port: probePort },
-      `/dial?${query}`,
-      options,
-    )
+    const { stdout } = await fleet
+      .machine(node)
+      .sh(script, { timeoutMs: deadlineMs + scriptMarginMs, ...(signal ? { signal } : {}) })
+    const results = [...stdout.matchAll(/^(\S+) (ok|failed) (.*)$/gm)]
 
-    const text = response.body.toString('utf8').trim()
-    if (response.status !== 200) {
-      return { ...identity, ok: false, detail: text.slice(0, 200) || `HTTP ${response.status}` }
-    }
-
-    const { responses = [], errors = [] } = JSON.parse(text) as {
-      responses?: string[]
-      errors?: string[]
-    }
-    const body = (responses[0] ?? '').trim()
-
-    return {
-      ...identity,
-      ok: test.isExpected(body),
-      detail: (body || errors[0] || 'no response').slice(0, 200),
-    }
+    return tests.map(({ targetKind, target, url, isExpected }) => {
+      const [, , outcome, text = ''] = results.find((result) => result[1] === url) ?? []
+      const ok = outcome === 'ok' && isExpected(text)
+      return { node, targetKind, target, ok, detail: text || 'no response' }
+    })
   } catch (error) {
-    if (options.signal?.aborted) throw options.signal.reason
-    return { ...identity, ok: false, detail: describeError(error) }
+    signal?.throwIfAborted()
+    return failAll(describeError(error)).map((response) => ({ ...response, isUntested: true }))
   }
 }
 
@@ -90,9 +129,7 @@ const listConnectionTests = (
   {
     targetKind: 'name',
     target: 'kubernetes.default',
-    host: 'kubernetes.default',
-    port: 443,
-    request: 'readyz',
+    url: 'http://kubernetes.default:443/readyz',
     // Plain HTTP to the TLS port: the error response of the API server shows that the name was
     // resolved and the server was reached.
     isExpected: (response) => /HTTPS server/i.test(response),
@@ -101,9 +138,7 @@ const listConnectionTests = (
     (host): ConnectionTest => ({
       targetKind: 'pod',
       target: `${nextPod?.node} (${host})`,
-      host,
-      port: probePort,
-      request: 'hostname',
+      url: formatUrl(host, probePort),
       isExpected: (response) => response === nextPod?.name,
     }),
   ),
@@ -111,9 +146,7 @@ const listConnectionTests = (
     (host): ConnectionTest => ({
       targetKind: 'service',
       target: `${probeName}.${probeNamespace}${host.includes(':') ? ' (IPv6)' : ''}`,
-      host,
-      port: 80,
-      request: 'hostname',
+      url: formatUrl(host, 80),
       isExpected: isProbeName,
     }),
   ),
@@ -139,22 +172,23 @@ const listServiceHosts = async (
 }
 
 /** Outside a pass, each request in progress needs a connection of its own to the API server. */
-const maxConcurrentTests = 48
+const maxConcurrentPods = 48
 
 const isTestable = (cluster: Cluster, { ready, ip, node }: PodFacts): boolean =>
   ready && Boolean(ip) && cluster.machines.some(({ name }) => name === node)
 
 /**
- * Tests the connections of the ready probe pods on the machines of the cluster, in parallel and
- * through the API server. Omits pods that are not ready; another check reports them.
+ * Tests the connections of the ready probe pods on the machines of the cluster, in parallel.
+ * Omits pods that are not ready; another check reports them.
  */
 export const queryProbes = async (
   client: KubernetesClient,
-  cluster: Cluster,
-  options: CallOptions,
+  access: ProbeAccess,
+  options: ProbeOptions,
 ): Promise<ProbeResponse[]> => {
+  const { cluster } = access
   const list = await client.list(`/api/v1/namespaces/${probeNamespace}/pods`, options)
-  const probePods = list.items.map(toPodFacts).filter(isProbePod)
+  const probePods = list.items.map(toTestPod).filter(isProbePod)
   const pods = probePods.filter((pod) => isTestable(cluster, pod))
   pods.sort((a, b) => (a.node ?? '').localeCompare(b.node ?? ''))
 
@@ -162,20 +196,18 @@ export const queryProbes = async (
   const podNames = new Set(probePods.map((pod) => pod.name))
   const services = await listServiceHosts(client, cluster, options)
 
-  const tests = pods.flatMap((pod, index) => {
-    const nextPod = pods[(index + 1) % pods.length]
-    return listConnectionTests(
+  const queryOne = (pod: TestPod): Promise<ProbeResponse[]> => {
+    const nextPod = pods[(pods.indexOf(pod) + 1) % pods.length]
+    const tests = listConnectionTests(
       nextPod === pod ? undefined : nextPod,
       (name) => podNames.has(name),
       services,
-    )
-      .filter((test) => test.targetKind !== 'name' || hasCoredns(cluster))
-      .map((test) => ({ pod, test }))
-  })
+    ).filter((test) => test.targetKind !== 'name' || hasCoredns(cluster))
 
-  return await mapWithConcurrency(tests, maxConcurrentTests, ({ pod, test }) =>
-    runConnectionTest(client, pod, test, options),
-  )
+    return runConnectionTests(client, access, pod, tests, options)
+  }
+
+  return (await mapWithConcurrency(pods, maxConcurrentPods, queryOne)).flat()
 }
 
 /**
@@ -185,10 +217,11 @@ export const queryProbes = async (
  */
 export const queryPod = async (
   client: KubernetesClient,
-  cluster: Cluster,
-  options: CallOptions,
-  pod: PodFacts,
+  access: ProbeAccess,
+  options: ProbeOptions,
+  pod: TestPod,
 ): Promise<ProbeResponse[]> => {
+  const { cluster } = access
   if (!isTestable(cluster, pod)) return []
 
   const services = await listServiceHosts(client, cluster, options)
@@ -197,5 +230,5 @@ export const queryPod = async (
     (test) => test.targetKind !== 'name' || hasKnownDns(cluster),
   )
 
-  return Promise.all(tests.map((test) => runConnectionTest(client, pod, test, options)))
+  return runConnectionTests(client, access, pod, tests, options)
 }

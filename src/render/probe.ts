@@ -1,5 +1,5 @@
 // The "probe" DaemonSet and its Service: one test pod on every node that runs workloads. Health
-// checks connect from inside these pods to test DNS, pod networking and Services.
+// checks connect from the networks of these pods to test DNS, pod networking and Services.
 
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getVersionDetails, parseVersion } from '../config/versions.js'
@@ -7,10 +7,7 @@ import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { getRoleTaints } from './kubeadm.js'
 
-/**
- * The test image of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on
- * request.
- */
+/** The image of Kubernetes' end-to-end tests. */
 export const agnhostImage = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>): string =>
   `registry.k8s.io/e2e-test-images/agnhost:${getVersionDetails(kubernetesVersion).agnhost}`
 
@@ -70,7 +67,15 @@ export const probePodSpec = (cluster: Cluster): object => ({
       name: probeName,
       image: agnhostImage(cluster),
       imagePullPolicy: 'IfNotPresent',
-      args: ['netexec', `--http-port=${probePort}`],
+      // Every pod can reach this server, so it only returns its name, for any request. `netexec`
+      // takes commands, and both it and `serve-hostname` serve Go's /debug/pprof.
+      args: ['porter'],
+      env: [
+        {
+          name: `SERVE_PORT_${probePort}`,
+          valueFrom: { fieldRef: { apiVersion: 'v1', fieldPath: 'metadata.name' } },
+        },
+      ],
       ports: [{ name: 'http', containerPort: probePort, protocol: 'TCP' }],
       // The Service needs a moment to drop a terminating pod. Before 1.30, a hook needs a binary to
       // sleep.

@@ -7,14 +7,12 @@ import type { KubernetesList } from '../../client/kubernetes-object.js'
 import { getControllerRef } from '../../client/kubernetes-pod.js'
 import { listPodsOnNode } from '../../drain/pods.js'
 import { diagnosePod } from '../../drain/stuck-pods.js'
-import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'
 import type { ProbeResponse } from '../../observe/live.js'
-import { toPodFacts } from '../../observe/objects.js'
-import { queryPod } from '../../observe/probes.js'
+import { type ProbeAccess, queryPod, type TestPod, toTestPod } from '../../observe/probes.js'
 import { probeName, probePort } from '../../render/probe.js'
 import { testPodsPath } from './manifest.js'
-import type { TestFailure } from './test-pod.js'
+import { podFailureKeys, type TestFailure } from './test-pod.js'
 
 /** A resolver waits 5 s before it repeats a query. */
 const call = { deadlineMs: 8000 }
@@ -24,28 +22,32 @@ const confirmationMs = 20_000
 
 export const testConnections = async (
   client: KubernetesClient,
-  cluster: Cluster,
-  pod: PodFacts,
+  access: ProbeAccess,
+  pod: TestPod,
 ): Promise<TestFailure[]> => {
-  const responses = await queryPod(client, cluster, call, pod)
+  const responses = await queryPod(client, access, call, pod)
   return responses
     .filter(({ ok }) => !ok)
-    .map(({ target, detail }) => ({
-      key: target,
-      message: `a new pod does not reach ${target}: ${detail}`,
-      finalAfterMs: confirmationMs,
-    }))
+    .map(({ target, detail, isUntested }) =>
+      isUntested
+        ? { key: podFailureKeys.notStarted, message: `a new pod cannot be tested: ${detail}` }
+        : {
+            key: target,
+            message: `a new pod does not reach ${target}: ${detail}`,
+            finalAfterMs: confirmationMs,
+          },
+    )
 }
 
 /** Two probe pods are enough, because at most one of them is on the changed node. */
 const olderPodCount = 2
 
 /** Reads all probe pods only if too few of the first ones are ready. */
-const findOlderPods = async (client: KubernetesClient): Promise<PodFacts[]> => {
+const findOlderPods = async (client: KubernetesClient): Promise<TestPod[]> => {
   const labelSelector = `app.kubernetes.io/name=${probeName}`
-  const selectReady = ({ items }: KubernetesList): PodFacts[] =>
+  const selectReady = ({ items }: KubernetesList): TestPod[] =>
     items
-      .map(toPodFacts)
+      .map(toTestPod)
       .filter(({ ready }) => ready)
       .slice(0, olderPodCount)
 
@@ -58,10 +60,10 @@ const findOlderPods = async (client: KubernetesClient): Promise<PodFacts[]> => {
 
 const queryOlderPods = async (
   client: KubernetesClient,
-  cluster: Cluster,
+  access: ProbeAccess,
 ): Promise<ProbeResponse[]> => {
-  const queries = (await findOlderPods(client)).map((pod) => queryPod(client, cluster, call, pod))
-  return (await Promise.all(queries)).flat()
+  const queries = (await findOlderPods(client)).map((pod) => queryPod(client, access, call, pod))
+  return (await Promise.all(queries)).flat().filter(({ isUntested }) => !isUntested)
 }
 
 const isReached = (responses: readonly ProbeResponse[], target: string): boolean =>
@@ -70,9 +72,9 @@ const isReached = (responses: readonly ProbeResponse[], target: string): boolean
 /** The targets that the probe pods do not reach. They stand in for a missing baseline. */
 export const listTargetsUnreachedByAll = async (
   client: KubernetesClient,
-  cluster: Cluster,
+  access: ProbeAccess,
 ): Promise<string[]> => {
-  const responses = await queryOlderPods(client, cluster)
+  const responses = await queryOlderPods(client, access)
   const targets = new Set(responses.map(({ target }) => target))
   return [...targets].filter((target) => !isReached(responses, target))
 }
@@ -99,13 +101,13 @@ const isNodeBusy = async (
  */
 export const weighConnectionFailures = async (
   client: KubernetesClient,
-  cluster: Cluster,
+  access: ProbeAccess,
   pod: PodFacts,
   failures: readonly TestFailure[],
 ): Promise<TestFailure[]> => {
   if (failures.length === 0) return []
 
-  const responses = (await isNodeBusy(client, pod)) ? [] : await queryOlderPods(client, cluster)
+  const responses = (await isNodeBusy(client, pod)) ? [] : await queryOlderPods(client, access)
   return failures.map((failure) =>
     isReached(responses, failure.key) ? failure : { ...failure, finalAfterMs: undefined },
   )

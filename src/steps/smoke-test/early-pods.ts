@@ -8,7 +8,7 @@ import { fallBackTo } from '../../base/trace.js'
 import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { controlPlanes, nodes } from '../../model/cluster.js'
-import { toPodFacts } from '../../observe/objects.js'
+import { toTestPod } from '../../observe/probes.js'
 import type { StepContext } from '../context.js'
 import { testConnections } from './connections.js'
 import { buildTestPod } from './manifest.js'
@@ -45,8 +45,8 @@ const passesAtOnce = async (ctx: StepContext, machine: string): Promise<boolean>
     withinMs,
     isAccepted: ({ key }) => key !== podFailureKeys.notStarted,
     inspect: async (client, pod) => {
-      const facts = toPodFacts(pod)
-      return facts.ready && facts.ip ? testConnections(client, ctx.cluster, facts) : [startingPod]
+      const facts = toTestPod(pod)
+      return facts.ready && facts.ip ? testConnections(client, ctx, facts) : [startingPod]
     },
   })
 

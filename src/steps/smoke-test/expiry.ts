@@ -90,7 +90,7 @@ export const dropExpired = async (
   // The step that follows may be the one that brings the API back.
   const targets = await queryApiServer(
     ctx,
-    (client) => listTargetsUnreachedByAll(client, ctx.cluster),
+    (client) => listTargetsUnreachedByAll(client, ctx),
     (): string[] => [],
   )
   return { unreached: [...baseline.unreached, ...targets] }

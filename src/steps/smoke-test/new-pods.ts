@@ -2,7 +2,7 @@
 
 import { queryApiServer } from '../../drain/access.js'
 import { ProblemError } from '../../model/problem.js'
-import { toPodFacts } from '../../observe/objects.js'
+import { toTestPod } from '../../observe/probes.js'
 import { findNetworkPolicy } from '../../observe/restrictions.js'
 import { probeNamespace } from '../../render/probe.js'
 import type { StepContext } from '../context.js'
@@ -39,8 +39,8 @@ const runBaselinePod = (ctx: StepContext, machine: string): Promise<TestFailure[
     goal: testPodGoal,
     isAccepted: ({ key }) => key === noImage || (key === refused && ctx.acceptLoss === true),
     inspect: async (client, pod) => {
-      const facts = toPodFacts(pod)
-      if (facts.ready && facts.ip) return testConnections(client, ctx.cluster, facts)
+      const facts = toTestPod(pod)
+      if (facts.ready && facts.ip) return testConnections(client, ctx, facts)
       if (!(await findReadyNode(client, machine))) return [unreadyNode]
 
       return [await diagnoseTestPod(client, pod)]
@@ -79,9 +79,7 @@ export const measureNewPods = async (
   }
 
   if (podFailure.key === noRoom && (await makesRoom(ctx, machine))) {
-    const targets = await queryApiServer(ctx, (client) =>
-      listTargetsUnreachedByAll(client, ctx.cluster),
-    )
+    const targets = await queryApiServer(ctx, (client) => listTargetsUnreachedByAll(client, ctx))
     await warnOfUnreachedTargets(ctx, machine, targets)
     // Pending pods may take the new room first.
     return [...targets, noRoom]
@@ -119,12 +117,12 @@ export const findNewPodRegressions = async (
     // A kubelet admits by its previous capacity until it has updated its Node.
     isAccepted: (failure) => isTolerated(failure) && failure.key !== noRoom,
     inspect: async (client, pod) => {
-      const facts = toPodFacts(pod)
+      const facts = toTestPod(pod)
       if (!facts.ready || !facts.ip) return [await diagnoseTestPod(client, pod)]
 
-      const allFailures = await testConnections(client, ctx.cluster, facts)
+      const allFailures = await testConnections(client, ctx, facts)
       const newFailures = allFailures.filter((failure) => !isTolerated(failure))
-      return weighConnectionFailures(client, ctx.cluster, facts, newFailures)
+      return weighConnectionFailures(client, ctx, facts, newFailures)
     },
   })
 

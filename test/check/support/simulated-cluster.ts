@@ -10,6 +10,7 @@ import { problemError } from '../../../src/model/problem.js'
 import { listInstalledObjects } from '../../../src/observe/damaged-objects.js'
 import type { Live } from '../../../src/observe/live.js'
 import { TestCa } from '../../client/support/certificates.js'
+import { answerConnectionTest, isConnectionTest } from '../../support/pod-connections.js'
 import { healthyLive, healthyObserved } from './healthy.js'
 
 const toDecimalId = (hex: string): string => BigInt(`0x${hex}`).toString()
@@ -131,6 +132,12 @@ export class SimulatedCluster {
       name,
       address: this.cluster.machines.find((machine) => machine.name === name)?.address ?? '',
       sh: async (script: string) => {
+        if (isConnectionTest(script) && !this.down.has(name)) {
+          this.asked.push(`probe ${name}`)
+          const stdout = answerConnectionTest(script, (host) => this.#connect(name, host))
+          return { exit: 0, stdout, stderr: '', ms: 1 }
+        }
+
         const isBalancer = script.includes('show stat')
         const isServices = script.startsWith('# guest/observe/services.pl')
         this.asked.push(`${isBalancer ? 'balancer' : isServices ? 'services' : 'machine'} ${name}`)
@@ -225,8 +232,8 @@ export class SimulatedCluster {
       ]
     }
 
-    const [, pod] = /\/pods\/([^:]+):8080\/proxy\/dial/.exec(pathname) ?? []
-    if (pod) return this.#dial(pod, searchParams)
+    const [, pod] = /\/pods\/([^:]+):8080\/proxy\//.exec(pathname) ?? []
+    if (pod) return [200, pod]
     if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews')) {
       return [201, { status: { allowed: true } }]
     }
@@ -264,7 +271,7 @@ export class SimulatedCluster {
       return pods
         .filter((pod) => pod.namespace === namespace)
         .map((pod) => ({
-          metadata: { name: pod.name, namespace: pod.namespace, labels: pod.labels },
+          metadata: { name: pod.name, uid: pod.name, namespace: pod.namespace, labels: pod.labels },
           spec: { nodeName: pod.node, containers: pod.images.map((image) => ({ image })) },
           status: {
             phase: pod.phase,
@@ -314,29 +321,21 @@ export class SimulatedCluster {
     return undefined
   }
 
-  #dial(pod: string, query: URLSearchParams): [number, unknown] {
-    const node = this.observed.pods.find((candidate) => candidate.name === pod)?.node
-    const host = query.get('host') ?? ''
+  #connect(node: string, host: string): string | Error {
     const targetKind =
       host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
     const probeResult = this.live.probes?.find(
       (probe) => probe.node === node && probe.targetKind === targetKind,
     )
-    if (!probeResult?.ok) return [200, { errors: [probeResult?.detail ?? 'i/o timeout'] }]
-    if (targetKind === 'name') {
-      return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]
-    }
+    if (!probeResult?.ok) return new Error(probeResult?.detail ?? 'timed out')
+    if (targetKind === 'name') return 'Client sent an HTTP request to an HTTPS server.'
 
-    return [
-      200,
-      {
-        responses: [
-          targetKind === 'pod'
-            ? this.observed.pods.find((candidate) => candidate.ip === host)?.name
-            : pod,
-        ],
-      },
-    ]
+    const pod = this.observed.pods.find((candidate) =>
+      targetKind === 'pod'
+        ? candidate.ip === host
+        : candidate.node === node && candidate.name.startsWith('probe-'),
+    )
+    return pod?.name ?? ''
   }
 
   #etcd(host: string, path: string, body: string): [number, unknown] {

@@ -122,12 +122,13 @@ describe('a cluster', () => {
       'probe.quorate-system.svc.cluster.local',
     )
 
-    const dial = `curl -s "http://$(kubectl -n quorate-system get pods -o jsonpath='{.items[0].status.podIP}'):8080/dial?host=later.default.svc.cluster.local&port=80&protocol=http&request=hostname&tries=1"`
+    const dial =
+      'kubectl -n quorate-system exec daemonset/probe -- /agnhost connect --timeout=5s later.default.svc.cluster.local:80 && echo connected || true'
     // Its watch broke when the last API server restarted, and connects again with increasing
     // delays.
     const queryService = () =>
       ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
-    const isResolved = async () => ((await queryService()).includes('probe-') ? true : undefined)
+    const isResolved = async () => ((await queryService()).includes('connected') ? true : undefined)
     expect(await until({ everyMs: 1000, withinMs: 45_000 }, isResolved, () => false)).toBe(true)
 
     await settled(path)

@@ -1,5 +1,6 @@
 import { beforeAll, expect, it } from 'vitest'
 import { problemCodes } from '../../../src/model/problem-codes.js'
+import { echoPort, startEchoServer, stopEchoServer } from '../../support/hosts/pod-traffic.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 
 /** Each test needs the one before. */
@@ -41,11 +42,13 @@ it('nodes, pods and Services have addresses of both families', async () => {
   const { items } = await get('pods', '-n', 'quorate-system', '--sort-by=.spec.nodeName')
   const [sourceIp, targetIp] = items.map((pod) => pod.status.podIPs[1].ip)
   const fromPod = (command: string) =>
-    lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost netexec') ${command}`)
+    lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost porter') ${command}`)
 
-  expect(await fromPod(`curl -sm 5 'http://[${targetIp}]:8080/clientip'`)).toContain(
+  await lab.ssh(file, 'w-2', startEchoServer)
+  expect(await fromPod(`curl -sm 5 'http://[${targetIp}]:${echoPort}/clientip'`)).toContain(
     `[${sourceIp}]`,
   )
+  await lab.ssh(file, 'w-2', stopEchoServer)
 
   await lab.ssh(
     file,

@@ -28,7 +28,7 @@ const file = fileWith('iptables')
 const readProxyMode = (host: string) => lab.ssh(file, host, 'curl -s 127.0.0.1:10249/proxyMode')
 
 const fromPod = (command: string) =>
-  lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost netexec') ${command}`)
+  lab.ssh(file, 'w-1', `nsenter --net -t $(pgrep -f '^/agnhost porter') ${command}`)
 
 beforeAll(() => lab.upTwice(file))
 

@@ -135,13 +135,13 @@ it('pods of both architectures reach each other, a Service and the API by its na
   expect(probes).toHaveLength(2)
 
   for (const [from, to] of [probes, probes.toReversed()]) {
-    const dial = (host: string, port: number) => () =>
-      get(
-        `--raw '/api/v1/namespaces/${from.namespace}/pods/${from.name}:${probePort}/proxy/dial?request=hostname&host=${host}&port=${port}'`,
-      )
+    const connect = (target: string) => async () => {
+      const command = `${kubectl} -n ${from.namespace} exec ${from.name} -- /agnhost connect ${target}`
+      return (await lab.fleet.machine('cp-1').sh(command, { allowFailure: true })).exit
+    }
 
-    await expect.poll(dial(to.ip, probePort), pollOptions).toContain(`"responses":["${to.name}"]`)
-    await expect.poll(dial(`${probeName}.${from.namespace}`, 80), pollOptions).toContain(to.name)
-    await expect.poll(dial('kubernetes.default', 443), pollOptions).toContain('HTTPS server')
+    await expect.poll(connect(`${to.ip}:${probePort}`), pollOptions).toBe(0)
+    await expect.poll(connect(`${probeName}.${from.namespace}:80`), pollOptions).toBe(0)
+    await expect.poll(connect('kubernetes.default:443'), pollOptions).toBe(0)
   }
 })

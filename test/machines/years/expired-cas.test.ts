@@ -51,8 +51,9 @@ it('recovers a cluster whose CAs have expired', async () => {
     'probe.quorate-system.svc.cluster.local',
   )
 
-  const dial = `curl -s "http://$(kubectl -n quorate-system get pods -o jsonpath='{.items[0].status.podIP}'):8080/dial?host=later.default.svc.cluster.local&port=80&protocol=http&request=hostname&tries=1"`
+  const dial =
+    'kubectl -n quorate-system exec daemonset/probe -- /agnhost connect --timeout=5s later.default.svc.cluster.local:80 && echo connected || true'
   const queryService = () =>
     ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
-  await expect.poll(queryService, { timeout: 60_000, interval: 1000 }).toContain('probe-')
+  await expect.poll(queryService, { timeout: 60_000, interval: 1000 }).toContain('connected')
 })

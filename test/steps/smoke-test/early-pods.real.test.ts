@@ -9,6 +9,7 @@ import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { createAddonContext } from '../../features/addons/support/addons.js'
 import { demo } from '../../support/demo.js'
 import { fakeFleet } from '../../support/fake-machine.js'
+import { answerConnectionTest, isConnectionTest } from '../../support/pod-connections.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 const conditions = [{ type: 'Ready', status: 'True' }]
@@ -74,12 +75,12 @@ describe.skipIf(!etcdPath || !serverPath)('before the upgrade of 23 nodes', () =
       return client.patch(`${testPodsPath}/${pod.metadata.name}/status`, { status: running })
     })
 
-    vi.spyOn(client, 'proxyPod').mockImplementation(async ({ name }, path) => {
+    vi.spyOn(client, 'proxyPod').mockImplementation(async ({ name }) => {
       if (name === `trial-${isolatedNode}`) throw new Error('timed out')
-
-      const responses = [path.includes('kubernetes.default') ? 'HTTPS server' : 'probe-x7k2p']
-      return { status: 200, body: Buffer.from(JSON.stringify({ responses })) }
+      return { status: 200, body: Buffer.from(name) }
     })
+
+    const respond = (host) => (host === 'kubernetes.default' ? 'HTTPS server' : 'probe-x7k2p')
 
     let nowMs = 0
     const sleep = async (ms) => {
@@ -89,7 +90,9 @@ describe.skipIf(!etcdPath || !serverPath)('before the upgrade of 23 nodes', () =
     const notes = []
     const ctx = createAddonContext(server, undefined, {
       cluster: { ...demo, machines },
-      fleet: fakeFleet(machines, () => ({ stdout: 'end\n' })),
+      fleet: fakeFleet(machines, (script) => ({
+        stdout: isConnectionTest(script) ? answerConnectionTest(script, respond) : 'end\n',
+      })),
       clock: { nowMs: () => nowMs, sleep },
       facts: async () => ({ files: {}, units: { 'kubelet.service': 'active' } }),
       invalidateCache: () => {},

@@ -10,6 +10,8 @@ import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { catchProblem, createAddonContext } from '../../features/addons/support/addons.js'
 import { demo } from '../../support/demo.js'
+import { fakeFleet } from '../../support/fake-machine.js'
+import { answerConnectionTest, isConnectionTest } from '../../support/pod-connections.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 const conditions = [{ type: 'Ready', status: 'True' }]
@@ -85,13 +87,17 @@ describe.skipIf(!etcdPath || !serverPath)('on a node whose CPU is fully requeste
 
     vi.spyOn(server.client, 'proxyPod').mockImplementation(async ({ name }, path) => {
       if (!reaches({ name, path, nowMs })) throw new Error('timed out')
-
-      const responses = [path.includes('kubernetes.default') ? 'HTTPS server' : backend]
-      return { status: 200, body: Buffer.from(JSON.stringify({ responses })) }
+      return { status: 200, body: Buffer.from(name) }
     })
+
+    const respond = (host) => (host === 'kubernetes.default' ? 'HTTPS server' : backend)
+    const fleet = fakeFleet(demo.machines, (script) =>
+      isConnectionTest(script) ? { stdout: answerConnectionTest(script, respond) } : undefined,
+    )
 
     const notes = []
     const ctx = createAddonContext(server, undefined, {
+      fleet,
       clock: { nowMs: () => nowMs, sleep },
       timing: { node: { statusUpdateMs: 1000, leaseDurationMs: 4000 } },
       bundleVersions: {},
@@ -108,7 +114,7 @@ describe.skipIf(!etcdPath || !serverPath)('on a node whose CPU is fully requeste
     const list = vi.spyOn(server.client, 'list')
 
     expect(await test()).toEqual([])
-    expect(server.client.proxyPod).toHaveBeenCalledTimes(2)
+    expect(server.client.proxyPod).toHaveBeenCalledTimes(1)
     expect(list).not.toHaveBeenCalled()
   })
 
@@ -121,11 +127,11 @@ describe.skipIf(!etcdPath || !serverPath)('on a node whose CPU is fully requeste
   it('a comparison with older pods reads more than a few only if those are not ready', async () => {
     const names = Array.from({ length: 12 }, (_, i) => `older-${String(i).padStart(2, '0')}`)
     for (const name of names) await createProbe(name, {})
-    setUp({ reaches: () => false })
+    const { ctx } = setUp({ reaches: () => false })
     const list = vi.spyOn(server.client, 'list')
     const countListedPods = async () => {
       list.mockClear()
-      expect(await listTargetsUnreachedByAll(server.client, demo)).toHaveLength(2)
+      expect(await listTargetsUnreachedByAll(server.client, ctx)).toHaveLength(2)
       return list.mock.settledResults.map(({ value }) => value.items.length)
     }
 

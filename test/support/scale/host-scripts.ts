@@ -3,6 +3,7 @@
 
 import { missingFileStatus } from '../../../src/machine/remote-command.js'
 import { unpackScript } from '../../../src/machine/write-files.js'
+import { listConnectionResults } from '../pod-connections.js'
 import { type Host, versionsPath } from './host.js'
 import { answerCommands } from './host-commands.js'
 import { readParameters, readWord } from './shell-words.js'
@@ -115,6 +116,8 @@ const scripts: Record<string, Script> = {
     ...toList(pods).map((uid) => `replica ${uid} 200 10.99.0.254`),
   ],
   'observe/owner.sh': (host) => [host.read('/etc/quorate/cluster')],
+  'observe/pod-connections.sh': (host, { targets }) =>
+    listConnectionResults(targets, host.connectFromPod),
   'observe/services.pl': ({ hasServiceRules }) =>
     hasServiceRules
       ? ['proxy ok', 'service ok', 'dns ok']

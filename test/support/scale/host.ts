@@ -30,6 +30,8 @@ export class Host extends EventEmitter {
   kubeletVersion: string | undefined
   /** Whether kube-proxy has started since the boot. Its rules outlive it. */
   hasServiceRules = false
+  /** What a pod on this host gets from a name or an address. */
+  connectFromPod: (target: string) => string | Error = () => new Error('no route to host')
   /** After a reboot, the host stays off until `powerOn`. */
   staysOff = false
 

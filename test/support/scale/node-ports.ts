@@ -38,7 +38,7 @@ const serveKubelets = (listener: Server, hosts: readonly Host[]): void => {
   })
 }
 
-/** Responds as `agnhost netexec` does. A connection from one pod to another is not really made. */
+/** Responds as the probe pods do. A connection from one pod to another is not really made. */
 const serveTestPods = (listener: Server, hosts: readonly Host[], pods: Informer): void => {
   /** The ready pods of quorate's namespace, by address. */
   const testPods = new Map()
@@ -52,27 +52,22 @@ const serveTestPods = (listener: Server, hosts: readonly Host[], pods: Informer)
   const isOn = (pod): boolean =>
     hosts.some(({ name, bootId }) => name === pod?.spec.nodeName && bootId)
 
-  const dial = (target: string): string | undefined => {
+  const connect = (target: string): string | Error => {
     if (target === 'kubernetes.default') return 'Client sent an HTTP request to an HTTPS server.'
 
     const isProbe = (pod): boolean => pod.metadata.name.startsWith(probeName) && isOn(pod)
     const pod = target.startsWith(probeName)
       ? [...testPods.values()].find(isProbe)
       : testPods.get(target)
-    return isOn(pod) ? pod.metadata.name : undefined
+    return isOn(pod) ? pod.metadata.name : new Error('no route to host')
   }
+  for (const host of hosts) host.connectFromPod = connect
 
-  const server = createHttpServer(({ url, socket }, response) => {
+  const server = createHttpServer(({ socket }, response) => {
     const pod = testPods.get(socket.localAddress)
     if (pod && !isOn(pod)) return socket.destroy()
 
-    const { pathname, searchParams } = new URL(url, 'http://pod')
-    if (pathname !== '/dial') return response.end(pod?.metadata.name)
-
-    const answer = dial(searchParams.get('host'))
-    response.end(
-      JSON.stringify(answer ? { responses: [answer] } : { errors: ['no route to host'] }),
-    )
+    response.end(pod?.metadata.name)
   })
 
   listener.on('connection', (socket) => server.emit('connection', socket))

@@ -45,19 +45,19 @@ const formatQueryArgument = ({
 }
 
 /**
- * Renders the script for a machine with a probe pod. It finds the pod's process by name and port,
- * enters only its network namespace, and sends the requests from there. Exits with 44 if the
- * machine has no such pod.
+ * Renders the script for a machine with a probe pod. It finds the process by its name and that of
+ * the DaemonSet, enters only its network namespace, and sends the requests from there. Exits with
+ * 44 if the machine has no such pod.
  */
 export const renderInPodScript = (
   queries: readonly AgentQuery[],
   processName: string,
-  port: number,
+  daemonSet: string,
 ): string =>
   `pod=
 for p in /proc/[0-9]*; do
   read -r name 2>/dev/null <"$p/comm" || continue
-  [ "$name" = ${processName} ] && tr '\\0' ' ' <"$p/cmdline" 2>/dev/null | grep -q -- '--http-port=${port}' && pod=\${p#/proc/} && break
+  [ "$name" = ${processName} ] && grep -qsz '^HOSTNAME=${daemonSet}-.....$' "$p/environ" && pod=\${p#/proc/} && break
 done
 [ -n "$pod" ] || { echo 'no probe pod runs here' >&2; exit 44; }
 ${renderPerlCommand(perl, ['$pod', ...queries.map(formatQueryArgument)], 'nsenter -t "$pod" -n -- ')}`

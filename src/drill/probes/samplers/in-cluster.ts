@@ -10,7 +10,7 @@ import { findDnsService } from '../../../impact/roles/dns-service.js'
 import { type Cluster, workers } from '../../../model/cluster.js'
 import { hasCoredns, listDeclaredTaints } from '../../../model/node.js'
 import { nodeLocalPort } from '../../../render/endpoint.js'
-import { probeName, probeNamespace, probePort } from '../../../render/probe.js'
+import { probeName, probeNamespace } from '../../../render/probe.js'
 import { scaleRate } from '../pace.js'
 import type { ProbeClass } from '../samples.js'
 import { buildDnsQuery, dnsSuccessPattern, getReverseName } from './dns-query.js'
@@ -149,7 +149,7 @@ export const nameServiceQuery = (query: AgentQuery): NamedQuery => ({
 
 /** Renders a script that sends requests from the network of the probe pod on a machine. */
 export const renderProbePodScript = (queries: readonly AgentQuery[]): string =>
-  renderInPodScript(queries, 'agnhost', probePort)
+  renderInPodScript(queries, 'agnhost', probeName)
 
 /**
  * The agents that measure the effect on pods: one in the network of the probe pod on every worker,

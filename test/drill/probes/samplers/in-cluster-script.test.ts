@@ -14,5 +14,5 @@ it('rejects unsafe text for a shell', () => {
     },
   ]
 
-  expect(() => renderInPodScript([query], 'drillpod', 1)).toThrow('not safe')
+  expect(() => renderInPodScript([query], 'drillpod', 'probe')).toThrow('not safe')
 })

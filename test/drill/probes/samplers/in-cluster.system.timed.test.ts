@@ -35,7 +35,11 @@ let dns: UdpSocket
 let directory: string
 let pod: ChildProcess
 let dnsMode: 'ok' | 'mute' | 'servfail' = 'ok'
-const podPort = 18_080
+
+const startPod = (daemonSet: string): ChildProcess =>
+  spawn(join(directory, 'drillpod'), ['-e', 'sleep 600'], {
+    env: { HOSTNAME: `${daemonSet}-x7k2p` },
+  })
 
 beforeAll(async () => {
   await new Promise<void>((resolve) => api.listen(0, '127.0.0.1', () => resolve()))
@@ -54,7 +58,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => dns.bind(0, '127.0.0.1', () => resolve()))
   directory = await mkdtemp(join(tmpdir(), 'quorate-pod-'))
   await symlink('/usr/bin/perl', join(directory, 'drillpod'))
-  pod = spawn(join(directory, 'drillpod'), ['-e', 'sleep 600', '--', `--http-port=${podPort}`])
+  pod = startPod('lasting')
 })
 
 afterAll(async () => {
@@ -131,7 +135,7 @@ it.skipIf(!isRoot)(
   'sends requests from the network of a pod, open loop, and reports phase and cause',
   async () => {
     const { results, samples, waitForOutcome } = startAgent(
-      renderInPodScript(buildQueries(), 'drillpod', podPort),
+      renderInPodScript(buildQueries(), 'drillpod', 'lasting'),
     )
     await waitForOutcome('service')
     await waitForOutcome('dns')
@@ -177,16 +181,11 @@ it.skipIf(!isRoot)(
 )
 
 it.skipIf(!isRoot)('exits with its pod, and reports that there is none', async () => {
-  const shortLivedPod = spawn(join(directory, 'drillpod'), [
-    '-e',
-    'sleep 600',
-    '--',
-    '--http-port=18081',
-  ])
+  const shortLivedPod = startPod('brief')
   onTestFinished(() => void shortLivedPod.kill('SIGKILL'))
 
   const { ended, samples, waitForOutcome } = startAgent(
-    renderInPodScript(buildQueries(), 'drillpod', 18_081),
+    renderInPodScript(buildQueries(), 'drillpod', 'brief'),
   )
   await waitForOutcome('service')
   shortLivedPod.kill('SIGKILL')
@@ -198,7 +197,7 @@ it.skipIf(!isRoot)('exits with its pod, and reports that there is none', async (
   expect(samples('service').filter((sample) => !sample.ok && !isLate(sample))).toEqual([])
 
   const resultWithoutPod = await runProcess(['sh', '-s'], {
-    stdin: renderInPodScript(buildQueries(), 'drillpod', 18_082),
+    stdin: renderInPodScript(buildQueries(), 'drillpod', 'absent'),
     allowFailure: true,
   })
 
