@@ -9,7 +9,7 @@ import type { Pins, ReleasePin } from './pins.js'
 import { toMirrorUrl } from './release-url.js'
 
 /** Whether the server of the official releases responds within 2 s. */
-const canDownload = async (
+export const canDownload = async (
   releases: readonly ReleasePin[],
   signal: AbortSignal | undefined,
 ): Promise<boolean> => {

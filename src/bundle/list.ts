@@ -3,7 +3,7 @@
 
 import { canRunLocally, getDefaultArch } from '../base/architecture.js'
 import { type BinaryLocations, locateBinaries } from './binaries.js'
-import type { ReadyBundle, Source } from './bundle.js'
+import { isForLabs, type ReadyBundle, type Source } from './bundle.js'
 import { getBundleArchitecture } from './bundle-spec.js'
 import type { Cache } from './cache.js'
 import { canCompile } from './go-build.js'
@@ -72,6 +72,7 @@ export const listBundle = async (
       getBundleArchitecture(desired) === architecture,
   )
   const bundle = cachedBundles.at(-1)?.bundle
+  const labBundle = cachedBundles.findLast((cached) => isForLabs(cached.bundle))?.bundle
   const pins = selectPins(
     await readPins(kubernetesVersion, dir, architecture),
     cachedBundles.at(-1)?.desired ?? {},
@@ -101,7 +102,7 @@ export const listBundle = async (
   return [
     ...(await Promise.all(binaryParts)),
     ...(await describeImages(cache, pins, bundle, readEntries)),
-    ...(await describeTrees(cache, kubernetesVersion, pins, bundle, readEntries)),
+    ...(await describeTrees(cache, kubernetesVersion, pins, labBundle ?? bundle, readEntries)),
   ]
 }
 

@@ -67,7 +67,7 @@ export const apiHealthChecks: readonly Check[] = [
     description: 'the add-ons are ready',
     needs: ['addons'],
     isAdvisory: true,
-    applies: ({ addons }) => addons !== undefined,
+    applies: ({ addons = {} }) => Object.keys(addons).some((key) => key !== 'networkPolicies'),
     evaluate: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
   }),
 ]

@@ -34,5 +34,10 @@ export interface EndpointSlice extends KubernetesObject {
 }
 
 export interface NetworkPolicy extends KubernetesObject {
-  spec?: { podSelector?: LabelSelector }
+  spec?: {
+    podSelector?: LabelSelector
+    policyTypes?: string[]
+    ingress?: object[]
+    egress?: object[]
+  }
 }

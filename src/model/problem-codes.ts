@@ -447,6 +447,7 @@ export const problemCodes = {
   'aggregated-api-down': 'Q5222',
   'objects-deleted': 'Q5223',
   'addon-down': 'Q5224',
+  'policy-without-effect': 'Q5225',
   'balancer-outside-quorum': 'Q5231',
   'balancer-members-differ': 'Q5232',
   'virtual-ip-restricted': 'Q5233',

@@ -4,6 +4,7 @@
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { type ApiError, parseApiError } from '../client/kubernetes-error.js'
+import { isExemptionName } from '../features/addons/render/policy-exemptions.js'
 import type { Cluster } from '../model/cluster.js'
 import { probeName, probeNamespace, probePodSpec } from '../render/probe.js'
 
@@ -66,7 +67,7 @@ export const findTestPodRejection = async (
 export const isTimeoutMessage = (detail: string): boolean =>
   /timeout|timed out|no answer within/.test(detail)
 
-/** The first NetworkPolicy of a namespace, as namespace/name. */
+/** The first NetworkPolicy that may block the pods of a namespace, as namespace/name. */
 export const findNetworkPolicy = async (
   client: KubernetesClient,
   namespace: string,
@@ -74,8 +75,12 @@ export const findNetworkPolicy = async (
 ): Promise<string | undefined> => {
   const { items } = await client.list(
     `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`,
-    { ...call, limit: 1 },
+    call,
   )
 
-  return items[0] && `${namespace}/${items[0].metadata.name}`
+  const names = items.map(({ metadata }) => metadata.name)
+  if (namespace === probeNamespace && names.some(isExemptionName)) return undefined
+
+  const name = names.find((candidate) => !isExemptionName(candidate))
+  return name && `${namespace}/${name}`
 }

@@ -7,8 +7,14 @@ import { type Problem, problem } from '../model/problem.js'
 
 const timeoutMs = 30_000
 
+const getScript = (): string => guestScript('preflight/queue.sh')
+
 const parseKernelWithoutQueue = ({ stdout }: { stdout: string }): string | undefined =>
   /^no-queue (\S+)/m.exec(stdout)?.[1]
+
+/** The release of this computer's kernel, if it cannot enforce the NetworkPolicies of a lab. */
+export const findLocalKernelWithoutQueue = async (): Promise<string | undefined> =>
+  parseKernelWithoutQueue(await runProcess(['sh', '-c', getScript()], { timeoutMs }))
 
 /**
  * Rejects the NetworkPolicy add-on if a node's kernel does not support the nftables `queue`
@@ -19,18 +25,17 @@ export const inspectQueues = async (
   skippedNodes: readonly string[],
 ): Promise<Problem[]> => {
   const targetNodes = nodes(cluster).filter(({ name }) => !skippedNodes.includes(name))
-  if (!cluster.addons?.networkPolicies || targetNodes.length === 0) return []
+  if (cluster.addons?.networkPolicies !== true || targetNodes.length === 0) return []
 
-  const script = guestScript('preflight/queue.sh')
   if (fleet.isLab) {
-    const kernel = parseKernelWithoutQueue(await runProcess(['sh', '-c', script], { timeoutMs }))
+    const kernel = await findLocalKernelWithoutQueue()
     return kernel ? [problem('kernel-without-queue', { kernel, of: 'this computer' })] : []
   }
 
   const query = async (machine: string): Promise<Problem[]> => {
     const kernel = await fleet
       .machine(machine)
-      .sh(script, { timeoutMs })
+      .sh(getScript(), { timeoutMs })
       .then(parseKernelWithoutQueue, fallBackTo(undefined))
 
     return kernel ? [problem('kernel-without-queue', { kernel, of: machine }, { machine })] : []

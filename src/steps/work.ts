@@ -1,5 +1,6 @@
 import { reconcileCharts } from '../features/addons/steps/charts.js'
 import { withComponentRemoval } from '../features/addons/steps/disabled-components.js'
+import { afterPolicySetting } from '../features/addons/steps/network-policies.js'
 import { reconcileBuiltIn, reconcileManifests } from '../features/addons/steps/sets.js'
 import { declareHosted, findHost, installGuestRoutes } from '../features/hosted/steps/declare.js'
 import { sendHostedImages } from '../features/hosted/steps/images.js'
@@ -77,8 +78,8 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'cluster/objects': withComponentRemoval(declareObjects),
   'cluster/plugin': applyNetworkPlugin,
   'addons/built-in': reconcileBuiltIn,
-  'addons/manifests': reconcileManifests,
-  'addons/charts': reconcileCharts,
+  'addons/manifests': afterPolicySetting(reconcileManifests),
+  'addons/charts': afterPolicySetting(reconcileCharts),
 }
 
 /**

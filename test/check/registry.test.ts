@@ -50,7 +50,7 @@ describe('a healthy cluster', () => {
   it('is covered by every check', () => {
     const clusters = [
       demo,
-      { ...demo, addons: {}, fastFailover: true },
+      { ...demo, addons: { metricsServer: true }, fastFailover: true },
       inCloud,
       clusterWithSecondEndpoint,
       clusterWithDnsName,

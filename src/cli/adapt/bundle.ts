@@ -24,12 +24,16 @@ const operations: BundleOperations = {
     const startedMs = performance.now()
     const cache = openCache()
     const forLab = process.getuid?.() === 0 && canRunLocally(getBundleArchitecture(options))
-    const { builtCount } = await prepareBundle({
-      ...options,
-      kubernetesVersion,
-      cache,
-      forLab,
-    })
+    const request = { ...options, kubernetesVersion, cache }
+    let { builtCount } = await prepareBundle({ ...request, forLab })
+
+    // Whether a cluster enforces NetworkPolicies depends on its kernel and its age, so an archive
+    // needs both bundles. They share their other parts, and a lab adds its image store offline.
+    const { optional = [] } = options
+    if (!optional.includes('network-policies')) {
+      const withEnforcer = { optional: [...optional, 'network-policies'], forLab: false }
+      builtCount += (await prepareBundle({ ...request, ...withEnforcer })).builtCount
+    }
 
     return {
       path: cache.root,

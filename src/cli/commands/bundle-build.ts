@@ -8,7 +8,7 @@ export const bundleBuild = defineCommand({
   path: 'bundle build',
   summary: 'Build or download all components of a cluster',
   about:
-    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A Kubernetes version that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Keeps finished parts, so an interrupted build continues where it stopped.',
+    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A Kubernetes version that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Includes the enforcer of NetworkPolicies. Keeps finished parts, so an interrupted build continues where it stopped.',
   arguments: [versionArgument],
   flags: [
     {

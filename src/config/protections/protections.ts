@@ -1,9 +1,11 @@
 import type { Cluster } from '../../model/cluster.js'
 import { encryption } from './encryption.js'
+import { networkPolicies } from './network-policies.js'
 import type { Protection } from './protection.js'
 
 export const protections = {
   encryption,
+  networkPolicies,
 } satisfies Record<string, Protection>
 
 export type ProtectionName = keyof typeof protections

@@ -12,9 +12,19 @@ import { describePodFailure, diagnosePod } from '../../drain/stuck-pods.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Condition } from '../../model/kubernetes-object.js'
 import { findMissingObjects } from '../../observe/api-health.js'
+import type { FeaturePart } from '../../observe/parts.js'
 import { findRelease } from './client.js'
 import { addonLabel } from './render/built-in.js'
+import { isEnforcer } from './render/network-policies.js'
+import { isExemptionName } from './render/policy-exemptions.js'
 import { addonDefaults } from './settings.js'
+
+declare module '../../observe/live.js' {
+  interface Live {
+    /** The user's NetworkPolicies, as namespace/name. */
+    networkPolicies?: string[]
+  }
+}
 
 type Client = Pick<KubernetesClient, 'list'>
 
@@ -214,7 +224,12 @@ export const describeUnreadyAddons = async (
   )
 
   const workloadLines = listWorkloads(client, '', addonLabel, call).then((objects) =>
-    describeUnready(client, objects, call),
+    // The check of NetworkPolicies covers their enforcer, and skips the nodes that are down.
+    describeUnready(
+      client,
+      objects.filter((object) => !isEnforcer(object)),
+      call,
+    ),
   )
   const missingLines = readRecord(client, addonRecord('manifests'), call).then((record) =>
     describeMissing([...record.values()]),
@@ -222,3 +237,30 @@ export const describeUnreadyAddons = async (
 
   return (await Promise.all([missingLines, workloadLines, ...chartLines])).flat()
 }
+
+/** The metadata of all NetworkPolicies, except those that exempt quorate's own pods. */
+export const listUserPolicies = async (
+  client: Client,
+  call: CallOptions = {},
+): Promise<KubernetesObject[]> => {
+  const path = '/apis/networking.k8s.io/v1/networkpolicies'
+  const { items } = await client.list(path, { ...call, metadataOnly: true })
+  return items.filter(({ metadata }) => !isExemptionName(metadata.name))
+}
+
+export const addonParts = {
+  'network-policies': {
+    collect: async ({ connections, deadlineMs, signal }) => {
+      const policies = await connections.anyServer.request(
+        (client, requestSignal) => listUserPolicies(client, { deadlineMs, signal: requestSignal }),
+        signal,
+      )
+
+      return {
+        networkPolicies: policies.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
+      }
+    },
+    spacing: 5,
+    watchEveryMs: 60_000,
+  },
+} satisfies Record<string, FeaturePart>

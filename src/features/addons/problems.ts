@@ -90,9 +90,9 @@ and for what may be the network plugin.`,
   'Q4545 kernel-without-queue': {
     title: 'The kernel cannot enforce NetworkPolicies',
     message:
-      'spec.addons.networkPolicies needs the nftables queue statement, which the kernel {kernel} of {of} does not support',
+      'the kernel {kernel} of {of} cannot enforce NetworkPolicies, because it lacks the nftables queue statement',
     remedy:
-      'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
+      'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE. Or set spec.addons.networkPolicies: reject lets the API refuse policies, and false ignores them',
     explain: `The kernel hands the first packet of a connection to kube-network-policies through a
 queue. Without it, no policy has an effect. The kernels of Debian and Ubuntu have the module
 nft_queue. After a kernel upgrade, a host may need a reboot to load it. The machines of a lab use
@@ -102,7 +102,7 @@ the kernel of this computer.`,
   'Q4546 policy-takes-effect': {
     title: 'A NetworkPolicy would take effect',
     message:
-      '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
+      '{application} has had no effect so far. With spec.addons.networkPolicies: true, it drops the connections that it does not allow',
     remedy:
       'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
     explain: `The routed plugin alone ignores NetworkPolicies, so nobody has noticed if one forbids
@@ -129,6 +129,18 @@ one change, and add the replacement in the next. Clients then get no response in
     explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it
 should, an object is missing, or a release has failed. No change, upgrade or drill waits for this
 check.`,
+    exit: 4,
+  },
+  'Q5225 policy-without-effect': {
+    title: 'A NetworkPolicy has no effect',
+    message: '{evidence}',
+    remedy: '{repair}',
+    explain: `The network plugin routed enforces NetworkPolicies with kube-network-policies. On a node
+where that does not run, pods can open and accept the connections that a policy forbids. No change,
+upgrade or drill waits for this check.
+
+If another program enforces your policies, or you accept that they have no effect, set
+spec.addons.networkPolicies: false.`,
     exit: 4,
   },
   'Q4336 address-leaves-pool': {

@@ -97,11 +97,10 @@ export const addonSettings = {
         })
         .optional(),
       networkPolicies: z
-        .boolean()
+        .union([z.boolean(), z.literal('reject')])
         .meta({
           description:
-            'Installs kube-network-policies, which enforces NetworkPolicies with the plugin `routed`.',
-          default: false,
+            'With the plugin `routed`, true enforces NetworkPolicies, reject lets the API refuse them, and false ignores them. Absent = true, or reject in a lab whose kernel cannot enforce them; an existing cluster keeps its value.',
         })
         .optional(),
       manifests: z

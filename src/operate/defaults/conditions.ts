@@ -1,4 +1,5 @@
 import type { ProtectionName } from '../../config/protections/protections.js'
+import { policyConditions } from '../../features/addons/operate/policy-default.js'
 import { findEncryptionObstacle } from '../../features/encryption/operate/obstacle.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { ChangeContext } from '../change/context.js'
@@ -24,4 +25,5 @@ export const conditions: Record<ProtectionName, Conditions> = {
   encryption: {
     findObstacle: findEncryptionObstacle,
   },
+  networkPolicies: policyConditions,
 }

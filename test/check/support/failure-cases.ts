@@ -927,6 +927,17 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
       delete live[field]
     }),
   ]),
+  falseWhen(
+    'cluster/network-policies',
+    'Q5225',
+    'nothing enforces a policy',
+    undefined,
+    /shop\/deny/,
+    (_, live) => live.networkPolicies?.push('shop/deny'),
+  ),
+  unknownWhen('cluster/network-policies', 'the API was not queried', (_, live) => {
+    delete live.networkPolicies
+  }),
   unknownWhen('nodes/services', 'a node does not respond', (_, live) => live.nodeServices?.pop()),
   falseWhen(
     'dns/upstreams',

@@ -338,6 +338,7 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
   blockedWrites: [],
   deadExtensions: [],
   unreadyAddons: [],
+  networkPolicies: [],
   missingPermissions: [],
   deletedObjects: [],
   nameServers: nodes(cluster).map(({ name }) => ({

@@ -294,7 +294,7 @@ export class SimulatedCluster {
       }))
     }
 
-    if (path.endsWith('/apiservices')) return []
+    if (path.endsWith('/apiservices') || path.endsWith('/v1/networkpolicies')) return []
     if (path.endsWith('/endpointslices')) {
       return [{ endpoints: [{ addresses: this.live.apiAddresses ?? [] }] }]
     }

@@ -42,6 +42,7 @@ const writeClusterFile = (fields: object = {}) => {
     endpoint: { address: '10.99.0.10' },
     timing: 'standard',
     ssh: laptop.ssh,
+    addons: { networkPolicies: false },
     machines,
     ...fields,
   }

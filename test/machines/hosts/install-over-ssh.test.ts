@@ -128,7 +128,10 @@ beforeAll(async () => {
   before = (await lab.fleet.machine('g-1').sh(hostStateScript)).stdout
   writeFileSync(
     file,
-    clusterText.replace('  machines:\n', `  ssh: ${JSON.stringify(login())}\n  machines:\n`),
+    clusterText.replace(
+      '  machines:\n',
+      `  addons: { networkPolicies: false }\n  ssh: ${JSON.stringify(login())}\n  machines:\n`,
+    ),
   )
 })
 
@@ -173,6 +176,7 @@ describe('hosts over SSH', () => {
     const spec = {
       endpoint: { address: '10.99.0.41' },
       ssh: { ...login(), user },
+      addons: { networkPolicies: false },
       machines: [
         {
           name: 'g-2',

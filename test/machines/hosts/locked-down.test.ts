@@ -25,7 +25,12 @@ const renderClusterFile = (spec: object): string =>
     apiVersion: 'quorate.dev/v1alpha1',
     kind: 'Cluster',
     metadata: { name },
-    spec: { endpoint: { address: '10.99.0.10' }, machines, ...spec },
+    spec: {
+      endpoint: { address: '10.99.0.10' },
+      machines,
+      addons: { networkPolicies: false },
+      ...spec,
+    },
   })
 
 /** Nothing listens at the proxy, so every request to it fails. */

@@ -56,7 +56,10 @@ beforeAll(async () => {
 
   writeFileSync(
     file,
-    text.replace('  machines:\n', `  ssh: ${JSON.stringify(login)}\n  machines:\n`),
+    text.replace(
+      '  machines:\n',
+      `  addons: { networkPolicies: false }\n  ssh: ${JSON.stringify(login)}\n  machines:\n`,
+    ),
   )
 })
 

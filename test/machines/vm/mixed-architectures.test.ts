@@ -63,6 +63,7 @@ beforeAll(async () => {
     endpoint: { address: '10.99.0.10' },
     timing: 'wide-area',
     ssh: laptop.ssh,
+    addons: { networkPolicies: false },
     machines,
   }
 

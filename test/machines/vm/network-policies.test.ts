@@ -1,80 +1,118 @@
 import { beforeAll, describe, expect, it } from 'vitest'
+import { problemCodes } from '../../../src/model/problem-codes.js'
 import { findKernel } from '../../support/vm/kernel.js'
 import { kubectl, singleHost } from '../../support/vm/single-host.js'
 
 const kernel = findKernel()
 const table = 'inet kube-network-policies'
 
-const policy = {
+const policy = (name: string, namespace: string, spec: object) => ({
   apiVersion: 'networking.k8s.io/v1',
   kind: 'NetworkPolicy',
-  metadata: { name: 'only-friends' },
-  spec: {
-    podSelector: { matchLabels: { run: 'server' } },
-    ingress: [{ from: [{ podSelector: { matchLabels: { run: 'friend' } } }] }],
-  },
-}
+  metadata: { name, namespace },
+  spec,
+})
+
+const onlyFriends = policy('only-friends', 'default', {
+  podSelector: { matchLabels: { run: 'server' } },
+  ingress: [{ from: [{ podSelector: { matchLabels: { run: 'friend' } } }] }],
+})
+
+const denyAll = (namespace: string) =>
+  policy('deny-all', namespace, { podSelector: {}, policyTypes: ['Ingress', 'Egress'] })
 
 describe.skipIf(!kernel || kernel.kind === 'emulated')(
-  'addons.networkPolicies on a hardened host',
+  'NetworkPolicies on a host whose file does not mention them',
   () => {
-    const { sh, ...host } = singleHost(kernel, 'network-policies')
+    const { sh, run } = singleHost(kernel, 'network-policies')
     let server: string
-    const run = (networkPolicies: boolean, command: string, ...args: string[]) =>
-      host.run({ security: { profile: 'hardened' }, addons: { networkPolicies } }, command, ...args)
+
+    const ok = async (spec: object, command: string): Promise<string> => {
+      const { exit, output } = await run(spec, command)
+      expect(exit, output).toBe(0)
+      return output
+    }
+
+    const create = (...items: object[]) =>
+      sh(
+        `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | ${kubectl} create -f -`,
+      )
 
     /** The server's response to a pod. curl exits with 28 on a timeout. */
     const requestFromPod = (pod: string): Promise<string> =>
-      sh(`nsenter --net -t $(pgrep -f '^/agnhost netexec --http-port=${{ friend: 8081, stranger: 8082 }[pod]}') \
-curl -s -m 5 http://${server}:8080/hostname || echo "status $?"`)
+      sh(`nsenter --net -t $(pgrep -f '^/agnhost netexec --http-port=${{ friend: 8082, stranger: 8083 }[pod]}') \
+curl -s -m 3 http://${server}:8081/hostname || echo "status $?"`)
 
-    const getResponses = async () => [
-      await requestFromPod('friend'),
-      await requestFromPod('stranger'),
-    ]
+    const expectResponses = (expected: string[]) =>
+      expect
+        .poll(async () => [await requestFromPod('friend'), await requestFromPod('stranger')], {
+          timeout: 240_000,
+          interval: 1000,
+        })
+        .toEqual(expected)
+
     const enforced = ['server', 'status 28']
-    const pollOptions = { timeout: 240_000, interval: 1000 }
+    const ignored = ['server', 'server']
 
     beforeAll(async () => {
-      expect((await run(false, 'apply')).exit).toBe(0)
+      await ok({}, 'apply')
 
       server = await sh(`set -e
 image=$(ctr -n k8s.io images ls -q | grep -m1 'agnhost:')
-port=8080
+port=8081
 for pod in server friend stranger; do
   ${kubectl} run $pod --image="$image" -- netexec --http-port=$port --udp-port=-1 >/dev/null 2>&1
   port=$((port + 1))
 done
-echo '${JSON.stringify(policy)}' | ${kubectl} apply -f - >/dev/null
 ${kubectl} wait --for=condition=Ready --timeout=240s pod --all >/dev/null
 ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
     }, 900_000)
 
-    it('is refused while a policy exists that has had no effect', async () => {
-      const { exit, output } = await run(true, 'apply')
-      expect(output).toMatch(/Q4546[\s\S]*NetworkPolicy default\/only-friends/)
-      expect(exit).not.toBe(0)
-      await expect.poll(getResponses, pollOptions).toEqual(['server', 'server'])
-    }, 900_000)
+    it('drop the connection that they deny, and no other', async () => {
+      await expectResponses(ignored)
+      await create(onlyFriends)
+      await expectResponses(enforced)
+    })
 
-    it('drops the connection that the policy denies, and no other', async () => {
-      const { exit, output } = await run(true, 'apply', '--accept-loss')
-      expect([exit, output]).toEqual([
-        0,
-        expect.stringMatching(/(\d+) of \1 necessary checks pass/),
-      ])
-      expect(await getResponses()).toEqual(enforced)
-    }, 900_000)
+    it("spare quorate's pods and checks, also if they deny everything", async () => {
+      await create(denyAll('quorate-system'), denyAll('kube-system'))
 
-    it('enforces the policy again after a firewall has removed its rules', async () => {
-      await sh(`nft delete table ${table}`)
-      await expect.poll(getResponses, pollOptions).toEqual(enforced)
-    }, 900_000)
+      const output = await ok({}, 'apply')
+      expect(output).toMatch(/(\d+) of \1 necessary checks pass/)
+      expect(await ok({}, 'check')).not.toMatch(/not tested|may forbid/)
+    })
 
-    it('leaves no rule behind when it is switched off', async () => {
-      expect((await run(false, 'apply')).exit).toBe(0)
-      expect(await getResponses()).toEqual(['server', 'server'])
+    it('are enforced again after a firewall has removed the rules, without a default route', async () => {
+      await sh(`set -e; ip route del default; nft delete table ${table}`)
+      expect(await requestFromPod('stranger')).toBe('server')
+
+      await expectResponses(enforced)
+      await sh('ip route add default via 10.99.0.254')
+    })
+
+    it('are ignored with false, which leaves no rule behind', async () => {
+      await ok({ addons: { networkPolicies: false } }, 'apply')
+
+      await expectResponses(ignored)
       expect(await sh('nft list tables')).not.toContain(table)
-    }, 900_000)
+    })
+
+    it('fail the check, and hold back the default, while they have had no effect', async () => {
+      const { exit, output } = await run({}, 'check')
+      expect([exit, output]).toEqual([
+        4,
+        expect.stringContaining(problemCodes['policy-without-effect']),
+      ])
+
+      expect(await ok({}, 'plan')).toMatch(/NetworkPolicy default\/only-friends has had no effect/)
+    })
+
+    it('get the default in the existing cluster once those are deleted', async () => {
+      await sh(`${kubectl} delete networkpolicy --all --all-namespaces`)
+      await ok({}, 'apply')
+
+      await create(onlyFriends)
+      await expectResponses(enforced)
+    })
   },
 )

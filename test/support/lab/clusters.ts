@@ -41,6 +41,15 @@ export const whenNewCaSigns = (): ((event: Event) => boolean) => {
   }
 }
 
+/**
+ * Hosts that are lab machines have the kernel of this computer, and preflight refuses them if that
+ * cannot enforce NetworkPolicies. The virtual machines test the enforcement.
+ */
+export const onLabKernel = (spec: Record<string, unknown>) => ({
+  ...spec,
+  addons: { networkPolicies: false, ...(spec.addons as object | undefined) },
+})
+
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((check) => check.id)
 
 const expectSuccess = (
@@ -128,7 +137,10 @@ export const clusters = (...names: string[]) => {
     /** Writes a cluster file with this spec. The rest of the file is the same for all clusters. */
     file: (name: string, spec: Record<string, unknown>, fileName = name): string => {
       const path = join(cwd, `${fileName}.yaml`)
-      const fullSpec = { endpoint: { address: '10.99.0.10' }, ...spec }
+      const fullSpec = {
+        endpoint: { address: '10.99.0.10' },
+        ...(spec.ssh ? onLabKernel(spec) : spec),
+      }
       writeFileSync(
         path,
         stringify({

@@ -244,6 +244,7 @@ export class LargeCluster {
       // The control plane shares its CPUs with everything else, so it gets the most patient timing.
       timing: 'wide-area',
       ssh: { user: 'root', identityFile: identity, knownHostsFile: knownHosts },
+      addons: { networkPolicies: false },
       controlPlane: { extraArgs: { controllerManager: fastClient, scheduler: { ...fastClient } } },
       machines: [controlPlane, ...workers],
     }

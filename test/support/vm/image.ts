@@ -4,7 +4,8 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs
 import { join } from 'node:path'
 import { getLocalArch } from '../../../src/base/architecture.js'
 import { cacheRoot } from '../../../src/bundle/cache.js'
-import { findBundle, readyFileName, readyKey } from '../../../src/bundle/ready.js'
+import { ensureBundle } from '../../../src/bundle/ensure.js'
+import { readyFileName, readyKey } from '../../../src/bundle/ready.js'
 import { defaults } from '../../../src/config/defaults.js'
 import { packageFile } from '../../../src/package.js'
 import type { Kernel } from './kernel.js'
@@ -180,9 +181,12 @@ const findBundleFiles = async (arch: string): Promise<[cache: string, paths: str
     return [cache, 'ready-* objects/*']
   }
 
-  const selection = { kubernetesVersion: defaults.kubernetesVersion }
-  const bundle = await findBundle(selection)
-  if (!bundle) throw new Error('the bundle is missing: ./quorate bundle build')
+  // The kernel of a virtual machine can enforce NetworkPolicies, so its lab does.
+  const selection = {
+    kubernetesVersion: defaults.kubernetesVersion,
+    optional: ['network-policies'],
+  }
+  const bundle = await ensureBundle({ ...selection, source: 'modules', emit: () => {} })
 
   const paths = [
     readyFileName(await readyKey(selection), bundle.source),

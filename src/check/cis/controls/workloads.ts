@@ -69,7 +69,7 @@ export const workloadControls: readonly Control[] = [
     test: networkPolicyTest,
     deviation: {
       reason:
-        'The plugin routed only routes. Without spec.addons.networkPolicies, a NetworkPolicy has no effect.',
+        'The plugin routed only routes. Unless spec.addons.networkPolicies is true, nothing enforces a NetworkPolicy.',
     },
   },
   { id: '5.3.2', title: 'Each namespace has a NetworkPolicy' },

@@ -16,7 +16,9 @@ const withRunningAddons = (desired: Cluster, running: Cluster): Cluster => {
   const cluster = { ...desired }
 
   for (const name of switches) {
-    if (running.addons?.[name]) cluster.addons = { ...cluster.addons, [name]: true }
+    const value = running.addons?.[name]
+    if (value && cluster.addons?.[name] !== true)
+      cluster.addons = { ...cluster.addons, [name]: value }
   }
   if (running.loadBalancer) cluster.loadBalancer ??= running.loadBalancer
 

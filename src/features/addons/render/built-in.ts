@@ -5,6 +5,7 @@ import type { Addon } from './addon.js'
 import { localStorage } from './local-storage.js'
 import { metricsServer } from './metrics-server.js'
 import { networkPolicies } from './network-policies.js'
+import { policyRejection } from './policy-rejection.js'
 
 /** The built-in add-ons, keyed by their `only` value in bundle/bundle.yaml. */
 export const builtInAddons: Readonly<Record<string, Addon>> = {
@@ -17,6 +18,6 @@ export const builtInAddons: Readonly<Record<string, Addon>> = {
 export const addonLabel = 'quorate.dev/addon'
 
 export const builtInObjects = (cluster: Cluster): KubernetesObject[] =>
-  [...Object.values(builtInAddons), scrapeAccess].flatMap((addon) =>
+  [...Object.values(builtInAddons), policyRejection, scrapeAccess].flatMap((addon) =>
     addon.isOn(cluster) ? addon.objects(cluster) : [],
   )

@@ -1,9 +1,11 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
+import { nodeEndpointUrl } from '../../../render/endpoint.js'
 import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
 import { type Addon, grantRole, rbacRule, renderRole, systemContainer } from './addon.js'
+import { renderExemptions } from './policy-exemptions.js'
 
 // The names, selector and queue match the upstream manifest, so that --overwrite can take over an
 // installation from it.
@@ -22,6 +24,9 @@ export const policyEnforcer: KubernetesObject = {
   kind: 'DaemonSet',
   metadata: { name, namespace, labels },
 }
+
+export const isEnforcer = ({ kind, metadata }: KubernetesObject): boolean =>
+  kind === policyEnforcer.kind && metadata.name === name && metadata.namespace === namespace
 
 const account: KubernetesObject = {
   apiVersion: 'v1',
@@ -46,6 +51,20 @@ exit 1`,
   timeoutSeconds: 10,
 }
 
+/**
+ * A host without a default route reaches no cluster IP. There, the process uses the endpoint of the
+ * nodes instead of the Service `kubernetes`. Elsewhere the Service is better, because it follows an
+ * endpoint that moves.
+ */
+const renderStartScript = (cluster: Cluster): string => {
+  const { hostname, port } = new URL(nodeEndpointUrl(cluster))
+  return `while read -r device destination rest; do [ "$destination" != 00000000 ] || exec "$0" "$@"; done </proc/net/route
+export KUBERNETES_SERVICE_HOST=${hostname} KUBERNETES_SERVICE_PORT=${port || 443}
+exec "$0" "$@"`
+}
+
+export const enforcerResources = { requests: { cpu: '50m', memory: '50Mi' } }
+
 const renderDaemonSet = (cluster: Cluster): KubernetesObject => ({
   ...policyEnforcer,
   spec: {
@@ -69,6 +88,9 @@ const renderDaemonSet = (cluster: Cluster): KubernetesObject => ({
               capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] },
             },
             command: [
+              '/bin/sh',
+              '-c',
+              renderStartScript(cluster),
               '/bin/netpol',
               '--hostname-override=$(NODE_NAME)',
               `--nfqueue-id=${policyRules.queue}`,
@@ -86,7 +108,7 @@ const renderDaemonSet = (cluster: Cluster): KubernetesObject => ({
             // The process waits for an API server before it writes its rules.
             startupProbe: { ...enforcementProbe, periodSeconds: 2, failureThreshold: 300 },
             livenessProbe: { ...enforcementProbe, periodSeconds: 10, failureThreshold: 3 },
-            resources: { requests: { cpu: '50m', memory: '50Mi' } },
+            resources: enforcerResources,
           },
         ],
       },
@@ -109,5 +131,6 @@ export const networkPolicies: Addon = {
       ]),
     ),
     renderDaemonSet(cluster),
+    ...renderExemptions(cluster),
   ],
 }

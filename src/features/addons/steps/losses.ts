@@ -20,6 +20,7 @@ import { ProblemError, problem } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import { listForeignFields } from '../../../steps/edits/object-fields.js'
 import { formatObjectName } from '../../../steps/edits/object-record.js'
+import { isExemption } from '../render/policy-exemptions.js'
 import { isReplaceable } from './kinds.js'
 
 type Client = Pick<KubernetesClient, 'list' | 'get'>
@@ -199,6 +200,7 @@ export const findRemovalLosses = async (
     const example = dependents.find(
       (dependent) =>
         !inEveryNamespace.includes(`${dependent.kind}/${dependent.metadata.name}`) &&
+        !isExemption(dependent) &&
         (getOwnerReferences(dependent).length === 0 || findOwnData(dependent)),
     )
     if (example) {

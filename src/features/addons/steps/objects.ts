@@ -47,7 +47,7 @@ import {
   takeOverObjects,
 } from './moves.js'
 import { getAddonOwner, pruneLabel, withNewOwner } from './owners.js'
-import { waitForReady } from './ready.js'
+import { type MayStayUnready, waitForReady } from './ready.js'
 import { releasesRecord } from './releases.js'
 import { getAddonTimeoutSeconds } from './timeout.js'
 
@@ -64,8 +64,9 @@ export interface AddonObjectSet {
   findLossesFromAdding?(
     client: KubernetesClient,
     added: readonly KubernetesObject[],
-    moment: 'plan' | 'run',
   ): Promise<Loss[]>
+  /** Whether the step goes on although this object is not ready. */
+  mayStayUnready?: MayStayUnready
   /**
    * Removes what previous objects have left on the nodes. They are still recorded then, so an
    * interrupted run continues.
@@ -163,14 +164,13 @@ const findAdditionLosses = async (
   client: KubernetesClient,
   set: AddonObjectSet,
   { reviews, record }: Pick<SetReview, 'reviews' | 'record'>,
-  moment: 'plan' | 'run',
 ): Promise<Loss[]> => {
   const added = reviews
     .filter(({ live, desired }) => !live && !record.has(getObjectKey(desired)))
     .map(({ desired }) => desired)
   if (!set.findLossesFromAdding || added.length === 0 || !(await ctx.inService())) return []
 
-  return set.findLossesFromAdding(client, added, moment)
+  return set.findLossesFromAdding(client, added)
 }
 
 const observeObjects = async (
@@ -194,7 +194,7 @@ const observeObjects = async (
       }),
     )
 
-  losses.push(...(await findAdditionLosses(ctx, client, set, { reviews, record }, 'plan')))
+  losses.push(...(await findAdditionLosses(ctx, client, set, { reviews, record })))
 
   const [firstRemoved] = [...leaving, ...previous]
   const reason =
@@ -308,7 +308,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
 
     // The plan has no losses if no API server responded at that time.
     const additionLosses = await queryApiServer(ctx, (client) =>
-      findAdditionLosses(ctx, client, set, { reviews, record }, 'run'),
+      findAdditionLosses(ctx, client, set, { reviews, record }),
     )
     requireLossesAccepted(ctx, [...losses, ...additionLosses])
 
@@ -348,7 +348,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
       await saveProgress()
     }
 
-    await waitForReady(ctx, results, trackJobRun).finally(
+    await waitForReady(ctx, results, trackJobRun, set.mayStayUnready).finally(
       () => results.some(isJob) && saveProgress(),
     )
     if (previous.length > 0) await prune(ctx, set)

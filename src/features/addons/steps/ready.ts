@@ -139,6 +139,8 @@ export const runUnlessPodsStuck = async (
   }
 }
 
+export type MayStayUnready = (client: KubernetesClient, live: KubernetesObject) => Promise<boolean>
+
 /**
  * Waits until these live objects are ready, and passes each state to `onState`. Throws
  * addon-not-ready, at once if waiting cannot help.
@@ -147,6 +149,7 @@ export const waitForReady = async (
   ctx: StepContext & Pick<ApiAccess, 'clock'>,
   objects: readonly KubernetesObject[],
   onState: (live: KubernetesObject) => void,
+  mayStayUnready?: MayStayUnready,
 ): Promise<void> => {
   const monitor = monitorPods(ctx)
   let pending = objects.filter(getUnreadyReason)
@@ -160,7 +163,7 @@ export const waitForReady = async (
     const live = await findLiveObject(client, lastSeen)
     const state = live ?? (await readFinalState(client, lastSeen))
     onState(state)
-    if (!getUnreadyReason(state)) return []
+    if (!getUnreadyReason(state) || (await mayStayUnready?.(client, state))) return []
 
     if (!live || hasCondition(live, 'Failed')) failed.push(state)
     return [state]

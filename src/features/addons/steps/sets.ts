@@ -5,7 +5,13 @@ import { formatObjectName, getObjectKey } from '../../../steps/edits/object-reco
 import { builtInObjects } from '../render/built-in.js'
 import { defaultClassAnnotation } from '../render/local-storage.js'
 import { listCoreObjects, readManifests } from './desired.js'
-import { findPolicyLosses, removePolicyRules } from './network-policies.js'
+import {
+  findDnsExemptions,
+  findPolicyLosses,
+  isHeldByLostNode,
+  removePolicyRules,
+  waitForPolicyAdmission,
+} from './network-policies.js'
 import { type AddonObjectSet, createObjectSetWork } from './objects.js'
 
 /** The newest default StorageClass wins, so a new class must not displace the user's default. */
@@ -34,14 +40,19 @@ const withoutSecondDefault = async (
 const builtIn: AddonObjectSet = {
   name: 'built-in',
   findLossesFromAdding: findPolicyLosses,
-  cleanUp: removePolicyRules,
+  mayStayUnready: isHeldByLostNode,
+  cleanUp: async (ctx, previous) => {
+    await removePolicyRules(ctx, previous)
+    await waitForPolicyAdmission(ctx, previous)
+  },
   objects: async ({ cluster, reissuedCaCertificates = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) =>
       reissuedCaCertificates.length > 0 ? withCaAnnotation(object, reissuedCaCertificates) : object,
     )
-    return client
-      ? Promise.all(objects.map((object) => withoutSecondDefault(client, object)))
-      : objects
+    if (!client) return objects
+
+    objects.push(...(await findDnsExemptions(client, cluster)))
+    return Promise.all(objects.map((object) => withoutSecondDefault(client, object)))
   },
 }
 

@@ -261,8 +261,7 @@ export const validateQueues = ({
   target,
   baseline,
 }: ChangeContext<PlanOptions>): Promise<Problem[]> => {
-  const enforcingNodes = baseline.applied?.cluster.addons?.networkPolicies
-    ? getOwnedHosts(baseline)
-    : []
+  const enforcingNodes =
+    baseline.applied?.cluster.addons?.networkPolicies === true ? getOwnedHosts(baseline) : []
   return inspectQueues(target, [...enforcingNodes, ...baseline.connectionErrors.keys()])
 }

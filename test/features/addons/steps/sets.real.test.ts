@@ -5,9 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { describeUnreadyAddons } from '../../../../src/features/addons/observe.js'
 import { builtInObjects } from '../../../../src/features/addons/render/built-in.js'
-import { policyEnforcer } from '../../../../src/features/addons/render/network-policies.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../../../src/features/addons/steps/sets.js'
-import { nodes } from '../../../../src/model/cluster.js'
 import { problemCodes } from '../../../../src/model/problem-codes.js'
 import { ApiServer, apiServerBinary } from '../../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
@@ -252,59 +250,6 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
       await reconcileBuiltIn.run(ctx(undefined), '')
       expect(await Promise.all(declaredObjects.map(exists))).not.toContain(true)
-    })
-
-    it('name the NetworkPolicies that begin to drop connections, once, and remove their rules from the nodes', async () => {
-      const scripts = []
-
-      const sh = async (script) => {
-        scripts.push(script)
-        return { exit: 0, stdout: '', stderr: '' }
-      }
-
-      const overrides = { inService: async () => true, fleet: { machine: () => ({ sh }) } }
-      const enabled = ctx({ networkPolicies: true, timeoutSeconds: 1 }, overrides)
-
-      const listLosses = async (context) =>
-        (await reconcileBuiltIn.observe(context, '')).losses?.map(
-          ({ application }) => application,
-        ) ?? []
-
-      expect(await listLosses(enabled)).toEqual([])
-
-      const metadata = { name: 'deny', namespace: 'default' }
-      const policy = {
-        apiVersion: 'networking.k8s.io/v1',
-        kind: 'NetworkPolicy',
-        metadata,
-        spec: { podSelector: {} },
-      }
-      await server.client.create(policy)
-
-      expect(await listLosses(enabled)).toEqual(['NetworkPolicy default/deny'])
-      expect(await listLosses({ ...enabled, inService: async () => false })).toEqual([])
-      expect(await listLosses(ctx({ metricsServer: true }, overrides))).toEqual([])
-
-      // The step refuses by itself, because the API may not have responded during the plan.
-      const refusal = await catchProblem(reconcileBuiltIn.run(enabled, ''))
-      expect(refusal.code).toBe(problemCodes['policy-takes-effect'])
-      expect(await exists(policyEnforcer)).toBe(false)
-      expect(await listLosses(enabled)).toEqual(['NetworkPolicy default/deny'])
-
-      // A policy of the same change does not stop it.
-      await server.client.delete(await server.client.getObjectPath(policy))
-      await apply(withObjects([policy]))
-
-      // No pod runs here.
-      expect((await catchProblem(reconcileBuiltIn.run(enabled, ''))).code).toBe(
-        problemCodes['addon-not-ready'],
-      )
-      expect([await listLosses(enabled), scripts]).toEqual([[], []])
-
-      await reconcileBuiltIn.run(ctx(undefined, overrides), '')
-      expect(scripts).toEqual(
-        nodes(enabled.cluster).map(() => expect.stringContaining('nft delete table')),
-      )
     })
   },
 )
