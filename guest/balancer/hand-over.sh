@@ -66,7 +66,7 @@ find_vrrp_sender() {
 list_files() { (cd "$folder/$1" && find . -type f | cut -c2-); }
 
 copy() {
-  mkdir -p "${2%/*}" && cp -pL "$1" "$2.quorate-new" && sync "$2.quorate-new" &&
+  mkdir -p "${2%/*}" && cp -pL "$1" "$2.quorate-new" && sync -d "$2.quorate-new" &&
     mv -f "$2.quorate-new" "$2"
 }
 

@@ -13,5 +13,5 @@ IFS='
 for path in $paths; do
   mkdir -p "$folder${path%/*}"
   cp -pL --backup=numbered "$path" "$folder$path"
-  sync "$folder$path"
+  sync -d "$folder$path"
 done

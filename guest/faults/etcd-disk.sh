@@ -39,7 +39,7 @@ to_image() {
   make_image || return 1
   mkdir -p "$mount_point" && mount -o loop "$image" "$mount_point" || return 1
   etcd_down || return 1
-  cp -a "$data_dir/." "$mount_point/" && sync && rm -rf "$data_dir/member" &&
+  cp -a "$data_dir/." "$mount_point/" && sync -f "$mount_point" && rm -rf "$data_dir/member" &&
     : > "$data_dir/member" || return 1
   umount "$mount_point" && mount -o loop "$image" "$data_dir" || return 1
   etcd_up
@@ -68,8 +68,8 @@ from_image() {
     # If the data was never moved, nothing is copied back.
     if [ ! -e "$data_dir/member/snap/db" ] && [ -e "$mount_point/member/snap/db" ]; then
       rm -rf "$data_dir/member.new"
-      cp -a "$mount_point/member" "$data_dir/member.new" && sync && rm -rf "$data_dir/member" &&
-        mv "$data_dir/member.new" "$data_dir/member" || return 1
+      cp -a "$mount_point/member" "$data_dir/member.new" && sync -f "$data_dir" &&
+        rm -rf "$data_dir/member" && mv "$data_dir/member.new" "$data_dir/member" || return 1
     fi
     umount "$mount_point" && rm -f "$image"
   fi

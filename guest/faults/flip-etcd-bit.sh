@@ -17,7 +17,7 @@ inject() {
       echo "$offset" >> flipped
   done
 
-  sync
+  sync -d "$database"
   etcd_up
   [ -s flipped ]
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Writes standard input to a file. Runs over SSH, once for each upload. Needs
-# file-digest.sh.
+# file-digest.sh and flush.sh.
 # The content is written to a hidden file next to it, which is renamed when it is complete and on
 # disk. Each 8 MiB are flushed before the next ones are read. So the sender sees the progress of a
 # slow disk, and etcd on this disk never waits for the whole file.
@@ -34,5 +34,5 @@ verify() {
 (umask 022 && mkdir -p "$directory") &&
   umask 077 &&
   receive && verify &&
-  chmod "$mode" "$temporary_file" && sync "$temporary_file" &&
-  mv "$temporary_file" "$path" && sync "$directory"
+  chmod "$mode" "$temporary_file" && flush "$temporary_file" &&
+  mv "$temporary_file" "$path" && flush "$directory"

@@ -3,8 +3,8 @@
 # are healthy with them. Rolls the files back if a previously healthy component fails.
 # guest/steps/await-restart.sh starts this script as a unit, so that it finishes without quorate,
 # and starts it again after a reboot. Requires guest/faults/functions.sh,
-# guest/observe/fatal-lines.sh, guest/steps/startup-timeout.sh and guest/steps/stop-components.sh
-# before it.
+# guest/machine/flush.sh, guest/observe/fatal-lines.sh, guest/steps/startup-timeout.sh and
+# guest/steps/stop-components.sh before it.
 #   trial     its directory. `new` has the new files below their paths. If a component fails,
 #             `failure` gets lines "NAME VALUE"
 #   changed   paths of the files to replace, separated by spaces
@@ -80,11 +80,11 @@ install_files() {
   shift
   for path; do
     mkdir -p "${path%/*}" && cp -p "$from$path" "${path%/*}/.${path##*/}.quorate-new" &&
-      sync "${path%/*}/.${path##*/}.quorate-new" || return 1
+      flush "${path%/*}/.${path##*/}.quorate-new" || return 1
   done
 
   for path; do mv "${path%/*}/.${path##*/}.quorate-new" "$path" || return 1; done
-  for path; do sync "${path%/*}"; done
+  for path; do flush "${path%/*}"; done
 }
 
 # restart NAME...: expects a stopped kubelet, which would stop all components at once, although an

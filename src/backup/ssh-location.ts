@@ -142,7 +142,10 @@ export const openSshLocation = (text: string, host: string, directory: string): 
           throw new Error(`only ${response.trim()} of ${bytes} bytes were written`)
         }
 
-        await run('rename', `sync ${partialPath} 2>/dev/null; mv ${partialPath} ${quotePath(name)}`)
+        await run(
+          'rename',
+          `sync -d ${partialPath} 2>/dev/null; mv ${partialPath} ${quotePath(name)}`,
+        )
         return bytes
       } catch (error) {
         child.kill()

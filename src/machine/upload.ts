@@ -44,6 +44,7 @@ export const uploadOverSsh = async (
       'machine/receive-file.sh',
       { path: remotePath, size, digest, mode, gunzip: options.gunzip ? 'yes' : '' },
       'machine/file-digest.sh',
+      'machine/flush.sh',
     ),
   )
   const [command, ...args] = sshCommand

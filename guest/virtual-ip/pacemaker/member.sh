@@ -31,7 +31,7 @@ state() {
 
 write_key() {
   (umask 377; rm -f $key_file.new; printf %s "$key" | base64 -d > $key_file.new)
-  sync $key_file.new
+  sync -d $key_file.new
   mv $key_file.new $key_file
 }
 

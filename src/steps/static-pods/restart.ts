@@ -247,6 +247,7 @@ export const restartStaticPods = async (
     'steps/restart-static-pods.sh',
     parameters,
     'faults/functions.sh',
+    'machine/flush.sh',
     'observe/fatal-lines.sh',
     'steps/startup-timeout.sh',
     'steps/stop-components.sh',
