@@ -9,6 +9,7 @@
 #   PLUGIN_TCP, PLUGIN_UDP, PLUGIN_PROTOCOLS   ports and IP protocols that a network plugin uses between machines, separated by commas
 #   PODS6, MACHINES6   the same for IPv6, with dual stack
 #   IPVS_SERVICES   subnets of Services, separated by commas, if kube-proxy makes them addresses of this host
+#   WITHOUT_KUBE_PROXY   not empty if the network plugin provides Services. Conntrack then cannot tell which packets it has translated
 #   TABLES     output of `nft list tables`, if the caller has it
 verb=$1
 
@@ -72,12 +73,25 @@ insert() {
   fi
 }
 
+# allow_pods FAMILY TABLE CHAIN: pods get packets from pods and machines, replies, and what a Service or a host port has translated. The
+# rules of the host decide about all other packets to the address of a pod.
+allow_pods() {
+  insert "$1" "$2" "$3" "-s $pods" "$ip saddr $pods" || return 1
+  if [ -n "$WITHOUT_KUBE_PROXY" ]; then
+    insert "$1" "$2" "$3" "-d $pods" "$ip daddr $pods"
+    return
+  fi
+  insert "$1" "$2" "$3" "-s $machines -d $pods" "$ip saddr { $machines } $ip daddr $pods" &&
+    insert "$1" "$2" "$3" "-d $pods -m conntrack --ctstate DNAT" "$ip daddr $pods ct status dnat" &&
+    insert "$1" "$2" "$3" "-d $pods -m conntrack --ctstate ESTABLISHED,RELATED" "$ip daddr $pods ct state established,related"
+}
+
 # allow_family FAMILY TABLE CHAIN HOOK: passes each rule in two formats, for iptables and for nftables. The rules are for the addresses in `pods`
 # and `machines`, whose family is `ip`.
 # shellcheck disable=SC2153 # PORTS and PLUGIN_UDP come from the environment.
 allow_family() {
   if [ "$4" = forward ]; then
-    [ -z "$pods" ] || { insert "$1" "$2" "$3" "-s $pods" "$ip saddr $pods" && insert "$1" "$2" "$3" "-d $pods" "$ip daddr $pods"; }
+    [ -z "$pods" ] || allow_pods "$@"
     return
   fi
   [ "$ip" = ip6 ] || insert "$1" "$2" "$3" "-s $machines -p vrrp" "ip saddr { $machines } ip protocol 112" || return 1
@@ -138,8 +152,9 @@ fi
 # Two services can run this script at the same time.
 exec 9> /run/lock/quorate-firewall && flock 9
 
-# Identifies the rules. It changes with the machines or ports, so that old rules are replaced.
-mark=quorate-$(echo "$PODS $MACHINES $PORTS$PLUGIN_TCP$PLUGIN_UDP$PLUGIN_PROTOCOLS$PODS6$MACHINES6$IPVS_SERVICES" | cksum | cut -d ' ' -f 1)
+# Identifies the rules. It changes with the machines or ports, so that old rules are replaced. Increase the number with each change of
+# the rules themselves.
+mark=quorate-$(echo "2 $WITHOUT_KUBE_PROXY $PODS $MACHINES $PORTS$PLUGIN_TCP$PLUGIN_UDP$PLUGIN_PROTOCOLS$PODS6$MACHINES6$IPVS_SERVICES" | cksum | cut -d ' ' -f 1)
 # begin MORE_PORTS
 mark=quorate-$(echo "$mark $MORE_PORTS" | cksum | cut -d ' ' -f 1)
 # end MORE_PORTS

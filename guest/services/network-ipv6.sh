@@ -31,6 +31,13 @@ table ip6 quorate {
     type nat hook postrouting priority srcnat; policy accept;
     ip6 saddr $POD_SUBNET6 ip6 daddr != $POD_SUBNET6 ip6 daddr != ff00::/8 masquerade
   }
+  # The firewalls of other nodes know only ADDRESS6, but the kernel may choose any address of the interface: for the packets of this host,
+  # and for those that kube-proxy has marked for masquerading.
+  chain to_other_nodes {
+    type nat hook postrouting priority srcnat - 1; policy accept;
+    oifname "$interface" ip6 daddr $POD_SUBNET6 fib saddr type local snat to $ADDRESS6
+    oifname "$interface" ip6 daddr $POD_SUBNET6 meta mark & 0x4000 != 0 snat to $ADDRESS6 fully-random
+  }
 }
 END
 exit $failed

@@ -16,6 +16,8 @@ const tools = [
     'bsdutils',
     'iproute2',
     'nftables',
+    'iptables',
+    'socat',
     'systemd',
   ],
   ...[

@@ -26,6 +26,7 @@ import {
   nodes,
 } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
+import { hasKubeProxy } from '../model/node.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
 import { listBalancerWatchUnits } from './balancer-watches.js'
@@ -153,6 +154,7 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, isRouted: boolea
       ? { PODS: cluster.network.podSubnet }
       : {}),
     ...(isNode(machine) && !isRouted ? pluginTraffic : {}),
+    ...(isNode(machine) && !isRouted && !hasKubeProxy(cluster) ? { WITHOUT_KUBE_PROXY: 1 } : {}),
     ...(proxyEndpoint ? { API_ADDRESS: proxyEndpoint.address } : {}),
     ...(isRouted ? { POD_SUBNET: cluster.network.podSubnet } : {}),
     ...(isNode(machine) && !machine.keep && getKubeProxyMode(cluster) === 'ipvs'

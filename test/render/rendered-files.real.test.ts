@@ -785,9 +785,14 @@ env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
       )
 
       expect(output.trim().split('\n')).toEqual([
-        ...['-j KUBE-FORWARD', '-d fd00:1::/48', '-s fd00:1::/48'].map(
-          (rule) => `-A FORWARD ${rule}`,
-        ),
+        ...[
+          '-j KUBE-FORWARD',
+          '-d fd00:1::/48 -m conntrack --ctstate RELATED,ESTABLISHED',
+          '-d fd00:1::/48 -m conntrack --ctstate DNAT',
+          '-s fd00:2::2/128 -d fd00:1::/48',
+          '-s fd00:2::1/128 -d fd00:1::/48',
+          '-s fd00:1::/48',
+        ].map((rule) => `-A FORWARD ${rule}`),
         ...[
           'ip daddr 10.96.0.0/16',
           'ip6 daddr fd00:3::/112',
@@ -807,7 +812,7 @@ nft 'table ip calico { chain filter-FORWARD { type filter hook forward priority 
 iptables -P FORWARD DROP; iptables -N cali-FORWARD; iptables -A FORWARD -j cali-FORWARD; iptables -A FORWARD -j REJECT
 set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
 $firewall open && $firewall check && $firewall list | grep calico
-nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \\([^ ]*\\).*/\\1/p'`
+nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \\([^ ]*\\).*/\\1/p' | uniq`
 
       const { output } = await runInSandbox(
         root,
@@ -816,7 +821,7 @@ nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \
         { address: '10.99.0.21' },
       )
 
-      expect(output.trim().split('\n')).toEqual(['cali-FORWARD', 'ACCEPT', 'ACCEPT', 'REJECT'])
+      expect(output.trim().split('\n')).toEqual(['cali-FORWARD', 'ACCEPT', 'REJECT'])
     },
   )
 })

@@ -108,6 +108,21 @@ describe('a running node', () => {
     expect(differences.find(({ of }) => of === networkSettingsPath).lines.join()).toContain('7946')
   })
 
+  it('accepts the IPv6 address of the new node in its firewall', async () => {
+    const withIpv6 = ({ machines }) => ({
+      machines: machines.map((machine, i) => ({ ...machine, ipv6Address: `fd00:1::${i + 1}` })),
+    })
+    const running = { ...withNetwork({ ipv6: {} }), ...withIpv6(demo) }
+    const { machines } = withIpv6(withMachine(['worker']))
+    const { ctx, node } = await prepareChange(running, { machines })
+
+    await addRoutesToNewNodes.run(ctx, 'w-1')
+
+    expect(await node.read(networkSettingsPath)).toMatch(
+      new RegExp(`^MACHINES6=.*,${machines.at(-1).ipv6Address}$`, 'm'),
+    )
+  })
+
   it('keeps a manual edit of its routes', async () => {
     const { ctx, node } = await prepareChange(demo)
     await node.write([{ path: podRoutesPath, content: 'edited\n' }])

@@ -15,7 +15,13 @@ import { vxlanNodesPath } from '../render.js'
 const nodeListPaths: readonly string[] = [podRoutesPath, ipv6PodRoutesPath, vxlanNodesPath]
 
 /** The addresses that the firewall of the host accepts. */
-const machinesSetting = /^MACHINES=.*$/m
+const machinesSettings = [/^MACHINES=.*$/m, /^MACHINES6=.*$/m]
+
+const withDesiredMachines = (live: string, desired: string): string =>
+  machinesSettings.reduce(
+    (text, setting) => text.replace(setting, (line) => setting.exec(desired)?.[0] ?? line),
+    live,
+  )
 
 /** The files that differ in their list of nodes. A manually edited one waits for the rollout. */
 const findOutdatedFiles = async (ctx: StepContext, machine: string): Promise<ManagedFile[]> => {
@@ -32,10 +38,7 @@ const findOutdatedFiles = async (ctx: StepContext, machine: string): Promise<Man
     if (live === undefined || live !== written) continue
 
     const desired = String(file.content)
-    const content =
-      file.path === networkSettingsPath
-        ? live.replace(machinesSetting, (line) => machinesSetting.exec(desired)?.[0] ?? line)
-        : desired
+    const content = file.path === networkSettingsPath ? withDesiredMachines(live, desired) : desired
     if (content !== live) files.push({ ...file, content })
   }
 
