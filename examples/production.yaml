@@ -12,7 +12,7 @@ spec:
   endpoint:
     name: kubernetes.example.com
     address: 10.99.0.10
-  # Encrypted Secrets, an audit log, Pod Security and settings of the CIS benchmark.
+  # An audit log, Pod Security and settings of the CIS benchmark.
   security:
     profile: hardened
   # Fields of a KubeletConfiguration, for all nodes.

@@ -18,6 +18,8 @@ export const listSecretForms = async (client: Pick<EtcdClient, 'range'>): Promis
     const { kvs, more } = await client.range(nextKey, {
       rangeEnd,
       limit: pageSize,
+      // A snapshot can be saved without a quorum.
+      serializable: true,
       deadlineMs: 60_000,
     })
 

@@ -2,7 +2,7 @@ import { describeError } from '../base/describe-error.js'
 import type { EtcdStatus } from '../client/etcd.js'
 import type { SnapshotOptions, SnapshotResult } from '../client/etcd-snapshot.js'
 import { problemError } from '../model/problem.js'
-import type { EtcdAccess, MemberClient } from './access.js'
+import type { MemberClient } from './access.js'
 import { isCorrupt } from './members.js'
 
 export interface SavedSnapshot extends SnapshotResult {
@@ -22,17 +22,9 @@ const compareSources = (a: EtcdStatus, b: EtcdStatus): number =>
  * Saves the store to a file, atomically and with a verified checksum. The most up-to-date follower
  * is used, so that the leader's disk stays free for writes. Works without a quorum, from any
  * remaining member. Throws etcd-snapshot-failed if no member can be saved.
- */
-export const saveSnapshot = async (
-  access: EtcdAccess,
-  path: string,
-  options: SnapshotOptions = {},
-): Promise<SavedSnapshot> =>
-  (await saveAndDescribeSnapshot(access, path, options, async () => undefined)).saved
-
-/**
- * Like `saveSnapshot`, and calls `describe` to query the member at the snapshot's revision. Both
- * run in parallel, because that revision may have been compacted after a long transfer.
+ *
+ * `describe` queries the member at the snapshot's revision. It runs beside the transfer, because
+ * that revision may have been compacted after a long one.
  */
 export const saveAndDescribeSnapshot = async <Client extends MemberClient, T>(
   { etcd, signal }: { etcd: readonly { machine: string; client: Client }[]; signal?: AbortSignal },

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { defragment, isFragmented } from '../../src/etcd/defragment.js'
 import { areComparable, compareStores } from '../../src/etcd/hashes.js'
-import { saveSnapshot } from '../../src/etcd/snapshot.js'
+import { saveAndDescribeSnapshot } from '../../src/etcd/snapshot.js'
 import type { Fleet } from '../../src/machine/fleet.js'
 import { runProcess } from '../../src/machine/process.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
@@ -13,6 +13,9 @@ import { defragmentSettings } from '../../src/render/defragment.js'
 import { etcdClientUrl } from '../../src/render/etcd.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
 import { HostCluster } from './support/host-cluster.js'
+
+const saveSnapshot = async (access, path) =>
+  (await saveAndDescribeSnapshot(access, path, {}, async () => undefined)).saved
 
 const binary = etcdBinary()
 const mebibyte = 1024 ** 2

@@ -6,7 +6,7 @@ export const etcdSnapshot = defineCommand({
   path: 'etcd snapshot',
   summary: 'Save all etcd data to a file on this computer',
   about:
-    'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. The file contains all Secrets of the cluster in clear text, unless they are encrypted at rest: keep it secret. quorate restore reads it, with the keys that this computer has.',
+    'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. Keep the file secret. It lacks the key of encrypted Secrets, so the command names that key. quorate restore reads it with the keys that this computer has.',
   arguments: [
     { name: 'target', about: 'File to write', required: true, completes: 'file' },
     fileArgument,
@@ -32,6 +32,13 @@ export const etcdSnapshot = defineCommand({
     context.out.write(
       `${snapshot.path}: ${size} from ${snapshot.machine}, everything up to revision ${snapshot.revision}\nsha256 ${snapshot.sha256}\n`,
     )
+
+    if (snapshot.encryption) {
+      const { keys, path } = snapshot.encryption
+      context.out.write(
+        `Its Secrets need the key ${keys.join(' and ')}, which is not in this file. Keep ${path} too, or use quorate backup create, which includes it.\n`,
+      )
+    }
 
     return 0
   },

@@ -11,7 +11,7 @@ export const up = defineCommand({
     {
       ...fileArgument,
       about:
-        'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster demo',
+        'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml, then the lab demo as it was last applied, or the built-in cluster',
     },
   ],
   flags: applyFlags,

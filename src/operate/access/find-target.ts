@@ -64,6 +64,7 @@ const resolveTarget = async (
   emit: Emit,
   onlyProvider: ProviderName | undefined,
   readRecord: RecordReader,
+  inBackup?: Cluster,
 ): Promise<Target> => {
   if (fileOrName !== undefined && !isPath(fileOrName)) {
     const target = await findByName(fileOrName, onlyProvider, readRecord)
@@ -73,7 +74,7 @@ const resolveTarget = async (
     if (isClusterName) throw problemError('unknown-cluster', { name: fileOrName })
   }
 
-  const cluster = await loadClusterOrDefault(fileOrName, emit, onlyProvider)
+  const cluster = await loadClusterOrDefault(fileOrName, emit, onlyProvider, inBackup)
   return createTarget(cluster, onlyProvider ?? chooseProviderName(cluster))
 }
 
@@ -108,9 +109,15 @@ export const loadHostsTarget = async (file: string, emit: Emit): Promise<Target>
   return createTarget(cluster, 'hosts')
 }
 
-/** Like `findTarget`, but accepts an observed cluster, which can be backed up too. */
-export const findTargetToBackUp = (fileOrName: string | undefined, emit: Emit): Promise<Target> =>
-  resolveTarget(fileOrName, emit, undefined, readLastStarted)
+/**
+ * Like `findTarget`, but accepts an observed cluster, which can be backed up too. For a restore,
+ * `inBackup` supplies what the file omits if this computer has no record of the cluster.
+ */
+export const findTargetToBackUp = (
+  fileOrName: string | undefined,
+  emit: Emit,
+  inBackup?: Cluster,
+): Promise<Target> => resolveTarget(fileOrName, emit, undefined, readLastStarted, inBackup)
 
 /**
  * Like `findTarget`, for commands that work on the cluster as it runs. A name selects the spec of

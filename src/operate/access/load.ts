@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import type { FindRecordedSpecs } from '../../config/absent-fields.js'
 import { loadClusterFile } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
@@ -18,21 +19,26 @@ export const refuseObservedName = async (file: string): Promise<void> => {
 
 /**
  * Loads a cluster file, or the built-in cluster if there is none. Emits the warnings, and throws
- * all errors together, before anything is changed.
+ * all errors together, before anything is changed. `inBackup` stands in for the records of a cluster
+ * that this computer does not know.
  */
 export const loadClusterOrDefault = async (
   file: string | undefined,
   emit: Emit,
   onlyProvider?: ProviderName,
+  inBackup?: Cluster,
 ): Promise<Cluster> => {
   if (file === undefined) return resolveBuiltInCluster()
 
   await refuseObservedName(file)
 
+  const findSpecs: FindRecordedSpecs = (name) =>
+    findRecordedSpecs(onlyProvider)(name) ?? (inBackup && { applied: inBackup, latest: inBackup })
+
   const { cluster, problems } = await loadClusterFile(
     file,
     findRecordedHost(onlyProvider),
-    findRecordedSpecs(onlyProvider),
+    findSpecs,
   )
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (errors.length > 0 || !cluster) {

@@ -1,6 +1,7 @@
 // The `quorate etcd` subcommands. `file` is a cluster file or a cluster name.
 
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
+import { listSecretForms } from '../../backup/secret-keys.js'
 import { fallBackTo } from '../../base/trace.js'
 import type { EtcdStatus } from '../../client/etcd.js'
 import type { EtcdAccess } from '../../etcd/access.js'
@@ -15,7 +16,8 @@ import {
   requireMemberList,
 } from '../../etcd/members.js'
 import { reclaimSpace, requireReclaimable } from '../../etcd/reclaim.js'
-import { type SavedSnapshot, saveSnapshot } from '../../etcd/snapshot.js'
+import { type SavedSnapshot, saveAndDescribeSnapshot } from '../../etcd/snapshot.js'
+import { encryptionKeysFileName, identityProvider } from '../../features/encryption/render.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { EtcdMemberFacts } from '../../model/observed.js'
 import { problemError } from '../../model/problem.js'
@@ -245,15 +247,30 @@ export const etcdMoveLeader = (
     },
   )
 
+export interface EtcdSnapshot extends SavedSnapshot {
+  /** quorate's keys that its Secrets need, and the file of this computer that keeps them. */
+  encryption?: { keys: string[]; path: string }
+}
+
 /** Saves an etcd snapshot from a healthy follower to a local file. */
 export const etcdSnapshot = (
   file: string | undefined,
   path: string,
   options: CommandOptions,
-): Promise<SavedSnapshot> =>
+): Promise<EtcdSnapshot> =>
   withReadOnlySession(file, options, async (session) => {
     const step = 'etcd/snapshot'
     const onProgress = (done: number, total: number): void =>
       options.emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
-    return saveSnapshot(requireEtcdAccess(session), resolve(path), { onProgress })
+    const { saved, description: forms } = await saveAndDescribeSnapshot(
+      requireEtcdAccess(session),
+      resolve(path),
+      { onProgress },
+      listSecretForms,
+    )
+
+    const keys = forms.filter((form) => form !== identityProvider)
+    if (keys.length === 0) return saved
+
+    return { ...saved, encryption: { keys, path: join(session.state.pki, encryptionKeysFileName) } }
   })

@@ -25,6 +25,7 @@ import type { ApplyOptions, CommandOptions } from '../options.js'
 import { requirePreviousMachinesGone } from '../reconcile/machines/previous-machines.js'
 import { describeChange, readApplied, readIntended } from '../state/applied.js'
 import {
+  getBackupAppliedChange,
   getBackupCluster,
   getBackupKubernetesVersion,
   getBackupUnfinishedChange,
@@ -214,7 +215,7 @@ const findBackupTarget = async (
 ): Promise<Target> => {
   const { cluster, place: backupProviderName } = contents.manifest
   if (file !== undefined) {
-    const target = await findTargetToBackUp(file, emit)
+    const target = await findTargetToBackUp(file, emit, getBackupAppliedChange(contents).cluster)
     if (target.cluster.name === cluster) return target
 
     throw problemError('backup-of-another-cluster', {

@@ -16,6 +16,7 @@ import { withSnapshot } from '../access/find-target.js'
 import { logIn } from '../access/log-in.js'
 import { checkRestore } from '../backup/unfinished-restore.js'
 import { getObserveOptions } from '../change/check-steps.js'
+import { warnOfMissingProtections } from '../defaults/missing.js'
 import type { CommandOptions } from '../options.js'
 import type { SetAsideList } from './set-aside.js'
 
@@ -143,6 +144,8 @@ export const check = (
     if (cluster.observed) {
       return [...withObservedClusterHint(results), ...listNotApplicableChecks(cluster)]
     }
+
+    warnOfMissingProtections(session, options.emit)
 
     const restoreChecks = await checkRestore(state)
     return [...restoreChecks, ...results]

@@ -29,7 +29,10 @@ const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
 afterAll(() => rmSync(root, { recursive: true }))
 
 const security = { profile: 'hardened' }
-const [unhardened, hardened] = [stacked(), stacked({ security })]
+const [unhardened, hardened] = [
+  stacked({ security: { encryptSecrets: false } }),
+  stacked({ security }),
+]
 
 const userEncryptionFlag = {
   extraArgs: { apiServer: { 'encryption-provider-config': '/etc/kubernetes/pki/mine.yaml' } },
@@ -56,6 +59,16 @@ const listProviders = async (cluster, { pki }): Promise<string[]> =>
         ({ secretbox }) => secretbox?.keys[0].secret ?? 'plain',
       )
     : ['plain']
+
+it('keeps the keys that a backup has brought to a cluster whose file does not name them', async () => {
+  const state = createState()
+  await saveEncryption(state.pki, startWithKey(generateEncryptionKey()))
+  const rounds = await planRounds({ cluster: stacked(), state })
+
+  expect(rounds.map(({ cluster, keyEdits }) => [encryptsSecrets(cluster), keyEdits])).toEqual([
+    [true, []],
+  ])
+})
 
 it('every API server can read every Secret, wherever commands are killed', async () => {
   const command = fc.record({

@@ -10,6 +10,7 @@ import { createSettingsLab } from '../../support/settings/settings-lab.js'
 const name = 't-keys'
 
 const lab = createSettingsLab(name, [hardened], {
+  security: { encryptSecrets: false },
   machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
 })
 
@@ -74,7 +75,8 @@ it('decrypts the Secrets before it removes the profile', async () => {
 it('restores an encrypted backup on a computer that has nothing else', async () => {
   await lab.down(name)
   await change('restore', backups.firstKey, '--yes', name)
-  lab.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
+  // The file names neither the profile nor the encryption, so the cluster keeps both.
+  lab.writeSpec({ machines: lab.base.machines })
   await hardened.expectOn(lab)
   await lab.settled(file)
 })

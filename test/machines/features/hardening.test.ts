@@ -15,6 +15,7 @@ const controlPlanes = [21, 22, 23].map((lastOctet, i) =>
 )
 
 const base = {
+  security: { encryptSecrets: false },
   machines: [machine('lb-1', 11, ['balancer']), ...controlPlanes, machine('w-1', 31, ['worker'])],
 }
 
@@ -102,7 +103,7 @@ beforeAll(lab.prepare)
 
 it('switches a running cluster without a failed request, also if the command is killed', async () => {
   const failures = await collectFailuresDuring(async () => {
-    lab.write(name, `${readFileSync(file, 'utf8')}  security: { profile: hardened }\n`)
+    lab.writeSpec({ ...base, security: { profile: 'hardened' } })
     const { out } = await lab.run(['plan', file])
     console.log(out)
     expect(out).toContain('Deployment monitoring/agent (host namespaces)')

@@ -271,7 +271,7 @@ it('runs without root', async () => {
 })
 
 it('leaves no file and no object when it is switched off', async () => {
-  await lab.upTwice(lab.file(name, { ...spec, fastFailover: undefined }))
+  await lab.upTwice(lab.file(name, { ...spec, fastFailover: false }))
 
   const kinds = [
     'serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings',

@@ -68,7 +68,7 @@ export const hardened: Setting = {
     await kubectl('apply', '-f', write('agent', JSON.stringify(agent)))
   },
   addTo: (spec) => {
-    spec.security = { ...spec.security, profile: 'hardened' }
+    spec.security = { profile: 'hardened' }
   },
   expectOn: async (lab) => {
     const { kubectl, ssh, machines } = lab
@@ -118,6 +118,9 @@ export const hardened: Setting = {
         ),
       ).toBe('600\n600\n')
     }
+  },
+  switchOff: (spec) => {
+    spec.security = { profile: 'none', encryptSecrets: false }
   },
   expectOff: async (lab) => {
     expect(await listSecretPrefixes(lab)).toEqual(['k8s'])

@@ -19,6 +19,8 @@ export interface Setting {
    * restore.
    */
   expectOn: (lab: SettingsLab) => Promise<void>
+  /** For a setting that an absent field keeps: adds the fields that switch it off. */
+  switchOff?: (spec) => void
   expectOff: (lab: SettingsLab) => Promise<void>
 }
 
@@ -50,6 +52,7 @@ export const createSettingsLab = (
     env: {} as Record<string, string>,
     machines: (role: string): string[] =>
       base.machines.filter(({ roles }) => roles.includes(role)).map((host) => host.name),
+    writeSpec: (spec: Record<string, unknown>): string => lab.file(name, spec),
     kubectl: async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out,
     ssh: (host: string, script: string): Promise<string> => lab.ssh(file, host, script),
     change: (...args: string[]) => lab.ok(args, { env: settingsLab.env, limitMs: 1_200_000 }),
@@ -60,6 +63,9 @@ export const createSettingsLab = (
     /** Applies the file with these settings. A second `up` must have nothing to do. */
     apply: async (desired: readonly Setting[], ...flags: string[]): Promise<void> => {
       const spec = structuredClone(base)
+      for (const setting of settings) {
+        if (!desired.includes(setting)) setting.switchOff?.(spec)
+      }
       for (const setting of desired) await setting.addTo(spec, settingsLab)
       lab.file(name, spec)
       await settingsLab.change('up', file, ...flags)

@@ -75,7 +75,7 @@ const readCisReport = async ({ run, file }: SettingsLab): Promise<CisReport> =>
 const cis: Setting = {
   name: 'check --cis',
   addTo: (spec) => {
-    spec.security = { ...spec.security, profile: 'hardened' }
+    spec.security = { profile: 'hardened' }
   },
   expectOn: async (lab) => {
     // Another setting adds static tokens, which the benchmark forbids.

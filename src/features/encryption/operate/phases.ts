@@ -102,6 +102,13 @@ export const withEncryptionRounds = async (
 ): Promise<Round[]> => {
   let keys = (await readEncryption(state.pki)) ?? unencrypted
 
+  // A backup can bring keys to a cluster whose file says nothing about encryption.
+  const requestedRounds = fileRounds.map((round) =>
+    round.cluster.security?.encryptSecrets === false
+      ? round
+      : { ...round, cluster: withEncryptionIfNeeded(round.cluster, keys) },
+  )
+
   const advanceKeys = (round: Round, next: EncryptionState): Round => {
     const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [toKeyEdit(next)])]
     keys = next
@@ -115,11 +122,11 @@ export const withEncryptionRounds = async (
     }
   }
 
-  const rounds = fileRounds.map((round) =>
+  const rounds = requestedRounds.map((round) =>
     advanceKeys(round, beginKeyChange(keys, { cluster: round.cluster, state })),
   )
 
-  const { cluster, absent = [], addons, measure } = fileRounds.at(-1) as Round
+  const { cluster, absent = [], addons, measure } = requestedRounds.at(-1) as Round
   const keyRecipients = controlPlanes(cluster)
   if (keyRecipients.some(({ name }) => absent.includes(name))) return rounds
 
