@@ -1,14 +1,12 @@
-// Health checks of MetalLB, which serves the Services of type LoadBalancer. quorate deploys a test
-// web server (`web`) behind such a Service. The API's load balancers are checked in balancer.ts.
+// Health checks of MetalLB, which serves the Services of type LoadBalancer. The API's load balancers
+// are checked in balancer.ts.
 
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import type { Cluster } from '../model/cluster.js'
 import { uninitializedTaint } from '../model/node.js'
 import type { Observed, PodFacts } from '../model/observed.js'
+import type { PoolAddress } from '../observe/live.js'
 import { listProbedMachines } from '../observe/probes.js'
-import { isTimeoutMessage } from '../observe/restrictions.js'
-import { probeNamespace } from '../render/probe.js'
-import { webName } from '../render/web.js'
 import {
   type Check,
   checkFailed,
@@ -19,15 +17,11 @@ import {
   type Finding,
   findingFailed,
   findingOk,
-  formatNameList,
   withNote,
 } from './check.js'
-import { getReplicaStatus, isActivePod, isStrandedPod, type ReplicaStatus } from './replicas.js'
+import { isActivePod, isStrandedPod } from './replicas.js'
 
 const hasAddressPool = (cluster: Cluster): boolean => cluster.loadBalancer !== undefined
-
-const isTestServerPod = (pod: PodFacts): boolean =>
-  pod.namespace === probeNamespace && pod.labels['app.kubernetes.io/name'] === webName
 
 const filterMetallbPods = (pods: readonly PodFacts[], component: string): PodFacts[] =>
   pods.filter((pod) => pod.namespace === metallbNamespace && pod.labels.component === component)
@@ -60,14 +54,6 @@ const inspectSpeakers = (
     })
 }
 
-const inspectTestServer = (status: ReplicaStatus): Finding => {
-  if (status.isSpread && status.ready >= status.desired) return findingOk('web')
-
-  const machine = status.unreadyPods[0]?.node ?? status.machines[0]
-  const text = `${status.ready} of ${status.desired} ready, on ${formatNameList(status.machines)}`
-  return findingFailed('web', text, machine ? { machine } : {})
-}
-
 /**
  * MetalLB cannot start until a cloud controller manager has initialised a node. The user installs
  * that after the cluster is up, so the checks must pass without it.
@@ -86,8 +72,7 @@ const skippedUntilCloudReady = withNote(
 
 const runningCheck = defineCheck({
   id: 'load-balancer/running',
-  description:
-    'MetalLB is ready, and so are the two pods of its test server, on different machines if possible',
+  description: 'the controller of MetalLB is ready, and a speaker on every worker',
   needs: ['pods'],
   applies: hasAddressPool,
   evaluate: (cluster, observed) => {
@@ -95,12 +80,6 @@ const runningCheck = defineCheck({
     if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
 
     const pods = observed.pods.filter(isActivePod)
-    const testServer = getReplicaStatus(cluster, observed, {
-      pods: pods.filter(isTestServerPod),
-      declaredReplicas: 2,
-      eligibleMachines: listProbedMachines(cluster),
-    })
-
     const controllers = filterMetallbPods(pods, 'controller')
     const isControllerStranded =
       controllers.length > 0 && controllers.every((pod) => isStrandedPod(cluster, observed, pod))
@@ -110,9 +89,9 @@ const runningCheck = defineCheck({
 
     const speakerFindings = inspectSpeakers(cluster, observed, pods)
     const evaluation = evaluateFindings(
-      [controllerFinding, ...speakerFindings, inspectTestServer(testServer)],
+      [controllerFinding, ...speakerFindings],
       'metallb-not-ready',
-      `${speakerFindings.length} speakers; web server on ${formatNameList(testServer.machines)}`,
+      `${speakerFindings.length} speakers`,
     )
     if (!isControllerStranded) return evaluation
 
@@ -120,31 +99,32 @@ const runningCheck = defineCheck({
   },
 })
 
+const describeAddress = ({ address, service, announcer }: PoolAddress): string =>
+  `${address} of ${service} (announced by ${announcer})`
+
 const reachableCheck = defineCheck({
   id: 'load-balancer/reached',
-  description: 'a Service of type LoadBalancer is reached from outside at an address of the pool',
-  needs: ['web'],
+  description: 'another machine finds the address of a Service of type LoadBalancer on the network',
+  needs: ['pool'],
   uses: ['nodes'],
   after: ['load-balancer/running'],
   applies: hasAddressPool,
-  evaluate: (cluster, observed, { web, testPolicy }) => {
+  evaluate: (cluster, observed, { poolAddresses }) => {
     if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
-    if (!web) return checkUnknown('the Service was not requested')
+    if (!poolAddresses) return checkUnknown('the addresses were not queried')
 
-    const announcement = web.announcer ? ` (announced by ${web.announcer})` : ''
-    const target = web.address ? `${web.address}${announcement}` : 'the web server'
-    if (web.ok) return checkPassed(`${target}: ${web.detail} responded`)
+    const [first] = poolAddresses
+    if (!first) return checkPassed('not tested: no address of the pool is announced')
+    if (cluster.machines.length === 1) return checkPassed('not tested: there is no other machine')
 
-    if (testPolicy && isTimeoutMessage(web.detail)) {
-      return withNote(
-        checkPassed(`${target}: not tested`),
-        `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
-      )
-    }
+    // The others may be silent because of their own Services.
+    const found = poolAddresses.find(({ responds }) => responds)
+    if (found) return checkPassed(`${found.askedFrom} finds ${describeAddress(found)}`)
 
-    return checkFailed('load-balancer-address-unreachable', `${target}: ${web.detail}`, {
-      data: { address: web.address ?? 'none' },
-      ...(web.announcer ? { machine: web.announcer } : {}),
+    const evidence = `${describeAddress(first)}: no response to ARP requests of ${first.askedFrom}`
+    return checkFailed('load-balancer-address-unreachable', evidence, {
+      data: { address: first.address },
+      machine: first.announcer,
     })
   },
 })

@@ -11,7 +11,6 @@ import type { Cluster } from '../model/cluster.js'
 import { readFailuresAt, readLastWarning } from '../observe/pod-failures.js'
 import { monitorPods } from '../observe/pod-monitor.js'
 import { probeName, probeNamespace } from '../render/probe.js'
-import { webName } from '../render/web.js'
 
 type Access = Pick<ApiAccess, 'api' | 'clock'>
 
@@ -47,7 +46,6 @@ export const listWorkloadPaths = (cluster: Cluster, checkId: string): string[] =
       return [
         toPath('deployments', metallbNamespace, 'controller'),
         toPath('daemonsets', metallbNamespace, 'speaker'),
-        toPath('deployments', probeNamespace, webName),
       ]
     case 'hosted/replicas':
       return hostedComponents.map((name) =>

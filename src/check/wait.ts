@@ -82,7 +82,7 @@ const pollIntervals: Readonly<Record<Part, number>> = {
   addons: 10,
   permissions: 10,
   objects: 10,
-  web: 2,
+  pool: 2,
   entries: 10,
   balancers: 2,
   machines: 5,

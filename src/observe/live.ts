@@ -47,8 +47,8 @@ export interface Live {
   /** Results of connecting to the API from each node. */
   entries?: ApiRouteFacts[]
   endpointName?: EndpointNameFacts
-  /** The web server with an address from the MetalLB pool, requested from outside the cluster. */
-  web?: WebResponse
+  /** Some addresses of the MetalLB pool that are in use. */
+  poolAddresses?: PoolAddress[]
 }
 
 /**
@@ -134,15 +134,16 @@ export interface ApiRouteFacts {
   error?: string
 }
 
-/** State of the test Service of type LoadBalancer, which every cluster with an address pool has. */
-export interface WebResponse {
-  /** Absent until an address is assigned. */
-  address?: string
+/** The address of a Service of type LoadBalancer that has a ready pod. */
+export interface PoolAddress {
+  /** namespace/name */
+  service: string
+  address: string
   /** The node that announces the address, as its speaker reports. */
-  announcer?: string
-  ok: boolean
-  /** The pod that responded, or the error. */
-  detail: string
+  announcer: string
+  /** The machine that sent an ARP request. Absent if the cluster has only the announcer. */
+  askedFrom?: string
+  responds?: boolean
 }
 
 export interface BudgetFacts {

@@ -51,10 +51,10 @@ import {
   findMissingPermissions,
   listPermissions,
 } from './permissions.js'
+import { listAnnouncedAddresses, queryPoolAddress } from './pool-addresses.js'
 import { isProbePod, listProbedMachines, queryProbes } from './probes.js'
 import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './restrictions.js'
 import { observeStartup } from './startup.js'
-import { queryTestWebServer } from './web.js'
 
 export type Part =
   | 'machines'
@@ -84,7 +84,7 @@ export type Part =
   | 'addons'
   | 'permissions'
   | 'objects' // quorate's objects, and kubeadm's, that were deleted or damaged
-  | 'web' // the test Service of type LoadBalancer
+  | 'pool' // the addresses that MetalLB announces
   | 'entries' // each node's route to the API
   | keyof typeof featureParts
 
@@ -449,16 +449,15 @@ const collectApiRoutes = async (ctx: PartContext): Promise<PartObservation> => {
   return { entries: routes }
 }
 
-const collectWeb = async (ctx: PartContext): Promise<PartObservation> => {
-  const dial: Fleet['dial'] = (host, port, options) => ctx.fleet.dial(host, port, options)
-  const web = await ctx.connections.anyServer.request(
-    (client, signal) => queryTestWebServer(client, dial, { deadlineMs: ctx.deadlineMs, signal }),
+const collectPool = async (ctx: PartContext): Promise<PartObservation> => {
+  const addresses = await ctx.connections.anyServer.request(
+    (client, signal) =>
+      listAnnouncedAddresses(client, ctx.cluster, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
-    ctx.deadlineMs,
   )
 
-  const explanation = await findBlockingPolicy(ctx, 'testPolicy', web.ok ? [] : [web.detail])
-  return { web, ...explanation }
+  const queries = addresses.map((address) => queryPoolAddress(ctx, address, toCallOptions(ctx)))
+  return { poolAddresses: await Promise.all(queries) }
 }
 
 /** The function that collects each part. It throws only if it could collect nothing at all. */
@@ -500,7 +499,7 @@ export const partCollectors: Readonly<
   backups: collectBackups,
   probes: collectProbes,
   entries: collectApiRoutes,
-  web: collectWeb,
+  pool: collectPool,
 }
 
 /**

@@ -9,7 +9,6 @@ import { kubeProxyObjects } from './kube-proxy-objects.js'
 import { renewalBinding } from './kubeadm-objects.js'
 import { kubernetesServiceObjects } from './kubernetes-service.js'
 import { probeObjects } from './probe.js'
-import { webObjects } from './web.js'
 
 /**
  * Makes the group of kubeadm's admin.conf cluster-admin. `kubeadm init` would create this binding.
@@ -35,5 +34,4 @@ export const clusterObjects = (cluster: Cluster): KubernetesObject[] => [
   ...probeObjects(cluster),
   ...(hasFastFailover(cluster) ? fastFailoverObjects() : []),
   ...metallbObjects(cluster),
-  ...webObjects(cluster),
 ]

@@ -72,7 +72,6 @@ describe('a legitimate change by the user fails no check', () => {
       (observed) => {
         findNode(observed, 'w-2').unschedulable = true
         findPod(observed, 'coredns-1').node = 'cp-1'
-        setPending(observed, 'web-1')
       },
     ],
     [
@@ -89,7 +88,6 @@ describe('a legitimate change by the user fails no check', () => {
       (observed) => {
         taint(observed, 'w-2', 'dedicated', 'NoSchedule')
         removePods(observed, /speaker-1/)
-        setPending(observed, 'web-1')
       },
     ],
     [
@@ -171,7 +169,7 @@ describe('a legitimate change by the user fails no check', () => {
       'a NetworkPolicy denies everything',
       /NetworkPolicy quorate-system\/deny/,
       (_, live) => {
-        for (const response of [...live.probes, live.web]) {
+        for (const response of live.probes) {
           Object.assign(response, { ok: false, detail: 'no answer within 2000 ms' })
         }
         live.testPolicy = 'quorate-system/deny'

@@ -28,7 +28,7 @@ const goals: Readonly<Record<string, string>> = {
   'hosted/versions': 'the API servers to report their version',
   'leases/controller-manager': 'a controller manager to become the leader',
   'leases/scheduler': 'a scheduler to become the leader',
-  'load-balancer/reached': 'a Service of type LoadBalancer to respond',
+  'load-balancer/reached': 'an address of the pool to respond',
   'load-balancer/running': 'MetalLB to start',
   'machines/components': 'the components of the machines to start',
   'machines/reachable': 'the machines to respond',

@@ -424,28 +424,21 @@ To investigate:
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
   'Q5811 metallb-not-ready': defineCheckProblem(
-    'MetalLB or its test server not ready',
+    'MetalLB not ready',
     'find the cause: quorate kubectl -n metallb-system get pods -o wide',
     `MetalLB has one controller, which assigns addresses, and a speaker on every worker, which
-announces them. quorate tests Services of type LoadBalancer with a small web server in the
-quorate-system namespace.
+announces them.
 
 To investigate:
   quorate kubectl -n metallb-system logs -l component=controller
-  quorate kubectl -n metallb-system logs -l component=speaker
-  quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=web`,
+  quorate kubectl -n metallb-system logs -l component=speaker`,
   ),
   'Q5812 load-balancer-address-unreachable': defineCheckProblem(
     'Load balancer address unreachable',
-    'find the cause: quorate kubectl -n quorate-system describe service web',
-    `The Service web in the quorate-system namespace does not respond from outside the cluster, at
-its address from spec.loadBalancer.addressPool.
-
-  no address            the pool is exhausted, or the controller has not read it
-  no route to host      no speaker answers ARP requests, or a switch has cached a lost node
-  connection refused    the kube-proxy rules on the announcing node are missing
-
-This computer must be on the machines' network, or have a route to it.
+    'find the cause: quorate kubectl -n metallb-system logs -l component=speaker',
+    `A Service with a ready pod has an address from spec.loadBalancer.addressPool, but another machine
+gets no response when it asks the network for that address. Either the speaker on the announcing
+node does not respond, or the network drops ARP packets for addresses that it has not assigned.
 
 To investigate:
   quorate kubectl -n metallb-system get servicel2statuses

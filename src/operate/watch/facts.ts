@@ -30,7 +30,7 @@ export const pollIntervalsMs: Readonly<Record<WatchedPart, number>> = {
   extensions: 2 * minute,
   addons: 2 * minute,
   backups: 2 * minute,
-  web: 2 * minute,
+  pool: 2 * minute,
   'dns-scale': 5 * minute,
   'name-servers': 5 * minute,
   probes: 5 * minute,

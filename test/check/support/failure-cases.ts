@@ -1032,7 +1032,7 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     'w-1',
     /w-1: speaker-0: ErrImageNeverPull/,
     (observed) => {
-      Object.assign(itemAt(observed.pods, 7), { ready: false, reason: 'ErrImageNeverPull' })
+      Object.assign(itemAt(observed.pods, 5), { ready: false, reason: 'ErrImageNeverPull' })
     },
   ),
   falseWhen(
@@ -1042,17 +1042,7 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     undefined,
     /no controller/,
     (observed) => {
-      observed.pods.splice(6, 1)
-    },
-  ),
-  falseWhen(
-    'load-balancer/running',
-    'Q5811',
-    'both web servers are on one machine',
-    undefined,
-    /web: 2 of 2 ready, on w-1/,
-    (observed) => {
-      itemAt(observed.pods, 5).node = 'w-1'
+      observed.pods.splice(4, 1)
     },
   ),
   unknownWhen('load-balancer/running', 'no pod was seen', (observed) => {
@@ -1063,23 +1053,13 @@ export const checkFailureCases: readonly CheckFailureCase[] = [
     'Q5812',
     'the address is unreachable',
     'w-1',
-    /10\.99\.0\.200 \(announced by w-1\): no route/,
+    /10\.99\.0\.200 of default\/shop \(announced by w-1\): no response to ARP/,
     (_, live) => {
-      Object.assign(live.web ?? {}, { ok: false, detail: 'no route to host' })
-    },
-  ),
-  falseWhen(
-    'load-balancer/reached',
-    'Q5812',
-    'no address was handed out',
-    undefined,
-    /the web server: no address/,
-    (_, live) => {
-      live.web = { ok: false, detail: 'no address of the pool was handed out yet' }
+      itemAt(live.poolAddresses, 0).responds = false
     },
   ),
   unknownWhen('load-balancer/reached', 'it was not queried', (_, live) => {
-    delete live.web
+    delete live.poolAddresses
   }),
   falseWhen(
     'endpoint/from-nodes',

@@ -262,9 +262,6 @@ const poolPods = (cluster: Cluster): PodFacts[] => {
 
   const nodes = workers(cluster).map((worker) => worker.name)
   return [
-    ...nodes.map((node, i) =>
-      pod('quorate-system', `web-${i}`, node, { 'app.kubernetes.io/name': 'web' }),
-    ),
     pod('metallb-system', 'controller-0', nodes[0] ?? '', {
       app: 'metallb',
       component: 'controller',
@@ -375,6 +372,16 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
       }
     : {}),
   ...(cluster.loadBalancer
-    ? { web: { address: '10.99.0.200', announcer: 'w-1', ok: true, detail: 'web-0' } }
+    ? {
+        poolAddresses: [
+          {
+            service: 'default/shop',
+            address: '10.99.0.200',
+            announcer: 'w-1',
+            askedFrom: 'lb-1',
+            responds: true,
+          },
+        ],
+      }
     : {}),
 })

@@ -1,6 +1,5 @@
 import { createServer, type Server } from 'node:https'
 import { type AddressInfo, connect, type Socket } from 'node:net'
-import { Duplex } from 'node:stream'
 import type { TlsIdentity } from '../../../src/client/transport.js'
 import type { Fleet } from '../../../src/machine/fleet.js'
 import type { Machine } from '../../../src/machine/machine.js'
@@ -102,17 +101,13 @@ export class SimulatedCluster {
       isLab: true,
       close: async () => {},
       machine: (name) => this.#machine(name),
-      dial: (host, port) =>
+      dial: (host) =>
         new Promise((resolve, reject) => {
           this.asked.push(`dial ${host}`)
           if (this.down.has(host)) {
             return reject(
               problemError('machine-port-unreachable', { reason: 'connection refused' }),
             )
-          }
-
-          if (port === 80) {
-            return resolve(createReplyStream(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
           }
 
           const socket = connect(this.#port, '127.0.0.1')
@@ -143,6 +138,10 @@ export class SimulatedCluster {
         this.asked.push(`${isBalancer ? 'balancer' : isServices ? 'services' : 'machine'} ${name}`)
         if (this.down.has(name)) {
           throw problemError('machine-port-unreachable', { reason: 'no route to host' })
+        }
+        if (script.startsWith('# guest/observe/arp-query.pl')) {
+          const stdout = this.live.poolAddresses?.[0]?.responds ? '02:00:00:00:00:01\n' : ''
+          return { exit: 0, stdout, stderr: '', ms: 1 }
         }
         if (script.startsWith('# guest/observe/certificates.sh')) {
           return { exit: 0, stdout: this.#certificateFiles, stderr: '', ms: 1 }
@@ -222,15 +221,6 @@ export class SimulatedCluster {
 
     const items = this.#objects(pathname)
     if (items) return [200, { items, metadata: { resourceVersion: '1' } }]
-    if (pathname === '/api/v1/namespaces/quorate-system/services/web') {
-      return [
-        200,
-        {
-          metadata: { name: 'web' },
-          status: { loadBalancer: { ingress: [{ ip: this.live.web?.address }] } },
-        },
-      ]
-    }
 
     const [, pod] = /\/pods\/([^:]+):8080\/proxy\//.exec(pathname) ?? []
     if (pod) return [200, pod]
@@ -305,17 +295,14 @@ export class SimulatedCluster {
       }))
     }
 
+    const [used] = this.live.poolAddresses ?? []
+    const shop = { name: 'shop', namespace: 'default' }
+    if (path === '/api/v1/services' && used) {
+      return [{ metadata: shop, status: { loadBalancer: { ingress: [{ ip: used.address }] } } }]
+    }
     if (path.endsWith('/servicel2statuses')) {
-      return [
-        {
-          metadata: {},
-          status: {
-            node: this.live.web?.announcer,
-            serviceName: 'web',
-            serviceNamespace: 'quorate-system',
-          },
-        },
-      ]
+      const status = { node: used?.announcer, serviceName: 'shop', serviceNamespace: 'default' }
+      return [{ metadata: {}, status }]
     }
 
     return undefined
@@ -408,17 +395,6 @@ export class SimulatedCluster {
     this.down.add(this.cluster.endpoint.address)
   }
 }
-
-/** A server that sends one text to every client and closes the connection. */
-const createReplyStream = (text: string): Duplex =>
-  new Duplex({
-    read: () => {},
-    write(_chunk, _encoding, done) {
-      this.push(text)
-      this.push(null)
-      done()
-    },
-  })
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 

@@ -28,7 +28,6 @@ const find = (kind: string, name: string) =>
 
 it('exists only if the file has a pool', () => {
   expect(metallbObjects(demo)).toEqual([])
-  expect(clusterObjects(demo).filter((object) => object.metadata.name === 'web')).toEqual([])
   expect(find('IPAddressPool', 'quorate')?.spec).toMatchObject({
     addresses: ['10.99.0.200-10.99.0.220'],
   })
@@ -64,9 +63,7 @@ it('announces only from nodes with ordinary pods, and assigns addresses without 
   expect(controller.template?.spec.containers[0]?.args).toContain('--webhook-mode=disabled')
 })
 
-it('is tested with a web server of two pods that returns only its name', () => {
-  const web = getSpec(find('Deployment', 'web'))
-  expect(web.replicas).toBe(2)
-  expect(web.template?.spec.containers[0]?.args[0]).toBe('serve-hostname')
-  expect(getSpec(find('Service', 'web')).type).toBe('LoadBalancer')
+it('leaves every address of the pool to the user', () => {
+  const services = clusterObjects(clusterWithPool).filter(({ kind }) => kind === 'Service')
+  expect(services.map(({ spec }) => spec.type)).not.toContain('LoadBalancer')
 })

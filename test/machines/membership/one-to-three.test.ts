@@ -11,8 +11,8 @@ const machines = [1, 2, 3].map((n) =>
   machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
 )
 
-describe('one machine that becomes three, with an address pool', () => {
-  const pool = { loadBalancer: { addressPool: ['10.99.0.200-10.99.0.205'] } }
+describe('one machine that becomes three, with a pool of one address', () => {
+  const pool = { loadBalancer: { addressPool: ['10.99.0.200/32'] } }
   const singleFile = file(name, { ...pool, machines: machines.slice(0, 1) }, 'one')
   const grownFile = file(name, { ...pool, machines }, 'all')
   const { namespace } = labPaths(state, name)
@@ -51,7 +51,10 @@ describe('one machine that becomes three, with an address pool', () => {
   })
 
   it('keeps the address reachable after the node that announced it has failed', async () => {
-    expect(requestWeb()).toMatch(/^web-/)
+    const expose =
+      'expose service probe --name=shop --type=LoadBalancer --port=80 --target-port=8080'
+    await ok(['kubectl', '--file', grownFile, '--', '-n', 'quorate-system', ...expose.split(' ')])
+    await expect.poll(requestWeb, { timeout: 30_000 }).toMatch(/^probe-/)
 
     const statusArgs = [
       'kubectl',
@@ -74,12 +77,13 @@ describe('one machine that becomes three, with an address pool', () => {
     }
 
     expect(announcer).not.toBe('')
+    expect((await ok(['check', grownFile, '-o', 'wide'])).out).toContain('finds 10.99.0.200')
 
     await run(['ssh', '--file', grownFile, announcer, 'systemctl poweroff -ff'])
     const endMs = performance.now() + 60_000
     let consecutiveSuccesses = 0
     while (consecutiveSuccesses < 5 && performance.now() < endMs) {
-      consecutiveSuccesses = requestWeb().startsWith('web-') ? consecutiveSuccesses + 1 : 0
+      consecutiveSuccesses = requestWeb().startsWith('probe-') ? consecutiveSuccesses + 1 : 0
       await sleep(200)
     }
 

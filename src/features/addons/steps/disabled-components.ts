@@ -12,7 +12,6 @@ import type { Difference, Loss } from '../../../model/plan.js'
 import { type Problem, ProblemError, problem } from '../../../model/problem.js'
 import { corednsObjects } from '../../../render/coredns.js'
 import { kubeProxyObjects } from '../../../render/kube-proxy-objects.js'
-import { webObjects } from '../../../render/web.js'
 import { observeThroughApi } from '../../../steps/api-access.js'
 import { buildClusterObjectSet } from '../../../steps/cluster-objects.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -31,7 +30,7 @@ import { memberlistSecret, metallbNamespace, metallbObjects } from '../render/me
 import { formatKubectlCommand } from './apply.js'
 import { findRemovalLosses } from './losses.js'
 import { type Departure, isDeclarationOf, planDeparture, prepareDeparture } from './moves.js'
-import { findMetallbLosses } from './pool-losses.js'
+import { findMetallbLosses, formerTestServer } from './pool-losses.js'
 import { describeConflict, findServiceWithoutPods, listDeclaredObjects } from './replacements.js'
 
 const timeoutSeconds = 45
@@ -116,9 +115,7 @@ const essentialComponent = (
  */
 const removableMetallb = (cluster: Cluster): KubernetesObject[] => {
   const clusterWithPool = { ...cluster, loadBalancer: { addressPool: [] } }
-  return [...metallbObjects(clusterWithPool), ...webObjects(clusterWithPool)].filter(
-    ({ kind }) => kind !== 'CustomResourceDefinition',
-  )
+  return metallbObjects(clusterWithPool).filter(({ kind }) => kind !== 'CustomResourceDefinition')
 }
 
 const components: readonly Component[] = [
@@ -153,6 +150,13 @@ const components: readonly Component[] = [
       metadata: { name: memberlistSecret, namespace: metallbNamespace },
     },
     losses: findMetallbLosses,
+  },
+  {
+    title: "quorate's test server",
+    isReplaceable: false,
+    isOn: () => false,
+    objects: () => formerTestServer,
+    losses: async () => [],
   },
   {
     title: 'fast failover',
@@ -259,8 +263,6 @@ const describeRemoval = (removal: Removal): string => {
  */
 const planRemovals = async (ctx: StepContext, client: KubernetesClient): Promise<Removal[]> => {
   const disabledComponents = listDisabledComponents(ctx.cluster)
-  if (disabledComponents.length === 0) return []
-
   const record = await readRecord(client, buildClusterObjectSet(ctx).record)
   const removals: Removal[] = []
   for (const component of disabledComponents) {

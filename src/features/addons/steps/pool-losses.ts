@@ -9,9 +9,20 @@ import type { Service } from '../../../client/kubernetes-network.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
 import { problem } from '../../../model/problem.js'
+import { probeNamespace } from '../../../render/probe.js'
 import type { ObjectReview } from '../../../steps/edits/managed-objects.js'
 import { formatObjectName } from '../../../steps/edits/object-record.js'
 import { metallbNamespace } from '../render/metallb.js'
+
+const testServer = { name: 'web', namespace: probeNamespace }
+const testService = { apiVersion: 'v1', kind: 'Service', metadata: testServer }
+
+/** Clusters of releases up to 0.4.0 have these objects, which hold an address of the pool. */
+export const formerTestServer: KubernetesObject[] = [
+  { apiVersion: 'apps/v1', kind: 'Deployment', metadata: testServer },
+  { apiVersion: 'policy/v1', kind: 'PodDisruptionBudget', metadata: testServer },
+  testService,
+]
 
 const getRanges = (pool: IpAddressPool): string[] | undefined => pool.spec?.addresses
 
@@ -53,11 +64,17 @@ const findAddressLosses = async (
     !remaining.some((pool) => hasAddress(pool, address))
 
   return services.items.flatMap((service) => {
+    const application = formatObjectName({ ...service, kind: 'Service' })
+    if (application === formatObjectName(testService)) return []
+
     const addresses = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
-    return addresses.filter(isLost).map((address): Loss => {
-      const application = formatObjectName({ ...service, kind: 'Service' })
-      return { loses: 'address', application, problem: problem(cause, { application, address }) }
-    })
+    return addresses.filter(isLost).map(
+      (address): Loss => ({
+        loses: 'address',
+        application,
+        problem: problem(cause, { application, address }),
+      }),
+    )
   })
 }
 
@@ -82,20 +99,6 @@ export const findPoolLosses = async (
   return findAddressLosses(client, 'address-leaves-pool', [live], [applied, ...otherPools])
 }
 
-/**
- * The Services with an address of any pool of MetalLB, except those among the `leaving` objects.
- */
-export const findMetallbLosses = async (
-  client: Client,
-  leaving: readonly KubernetesObject[],
-): Promise<Loss[]> => {
-  const losses = await findAddressLosses(
-    client,
-    'address-loses-metallb',
-    await listPools(client),
-    [],
-  )
-  return losses.filter(
-    ({ application }) => !leaving.some((object) => formatObjectName(object) === application),
-  )
-}
+/** The Services with an address of any pool of MetalLB. */
+export const findMetallbLosses = async (client: Client): Promise<Loss[]> =>
+  findAddressLosses(client, 'address-loses-metallb', await listPools(client), [])

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { withComponentRemoval } from '../../../../src/features/addons/steps/disabled-components.js'
 import { declareObjects } from '../../../../src/steps/cluster-objects.js'
+import { applyReviewedObjects, reviewObjects } from '../../../../src/steps/edits/managed-objects.js'
 import { clusterWithPool } from '../../../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../../client/support/etcd-cluster.js'
@@ -34,6 +35,20 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         headers: { 'content-type': 'application/merge-patch+json' },
       })
 
+    const web = '/api/v1/namespaces/quorate-system/services/web'
+
+    /** Creates and records the Service as release 0.4.0 did. */
+    const installTestServer = async () => {
+      const record = { namespace: 'kube-system', name: 'quorate-written' }
+      const metadata = { name: 'web', namespace: 'quorate-system' }
+      const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }
+      const objects = [{ apiVersion: 'v1', kind: 'Service', metadata, spec }]
+
+      const reviews = await reviewObjects({}, server.client, { record, objects })
+      await applyReviewedObjects(ctx(undefined), server.client, record, reviews)
+      expect((await assignAddress('quorate-system', 'web', '10.99.0.200')).status).toBe(200)
+    }
+
     const services = { shop: '10.99.0.208', own: '10.99.0.240', foreign: '192.0.2.1' }
 
     beforeAll(async () => {
@@ -44,6 +59,24 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await server?.stop()
       await etcd?.stop()
     })
+
+    it('frees the address of the former test server, also if the pool loses it', async () => {
+      await install()
+      await installTestServer()
+      const smallerPool = ctx({ addressPool: ['10.99.0.201/32'] })
+
+      const status = await step.observe(smallerPool, '')
+      expect(status.losses).toEqual([])
+      expect(status.differences).toContainEqual({
+        of: 'Service quorate-system/web',
+        action: 'delete',
+        lines: [],
+      })
+
+      await step.run(smallerPool, '')
+      expect(await server.client.find(web)).toBeUndefined()
+      expect(await step.observe(smallerPool, '')).toEqual({ state: 'done' })
+    }, 120_000)
 
     it('removes MetalLB only if the loss of addresses is accepted, and keeps the objects of the user', async () => {
       await install()
@@ -96,15 +129,13 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         await server.client.delete(`/api/v1/namespaces/default/services/${name}`)
       }
       await install()
+      await installTestServer()
 
-      expect((await assignAddress('quorate-system', 'web', '10.99.0.200')).status).toBe(200)
       expect(await step.observe(ctx(undefined), '')).toMatchObject({ state: 'todo', losses: [] })
 
       await step.run(ctx(undefined), '')
       expect((await server.client.get(namespace)).status.phase).toBe('Terminating')
-      expect(
-        await server.client.find('/api/v1/namespaces/quorate-system/services/web'),
-      ).toBeUndefined()
+      expect(await server.client.find(web)).toBeUndefined()
       expect((await server.client.list(pools)).items).toEqual([])
       expect(await step.observe(ctx(undefined), '')).toEqual({ state: 'done' })
     }, 120_000)
