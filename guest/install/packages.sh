@@ -4,6 +4,8 @@
 # guest/packages.
 #   wanted   one line for each group: binaries, services or -, packages. Commas separate binaries
 #            and services. A package A|B is the first that the distribution has
+#   optional a binary and package that the host can do without. Installed only together with others,
+#            when the repository is known to respond. Empty = none
 #   archive  a repository from guest/lab/pack-repository.sh, which is used instead of those of the
 #            host. Empty = none
 : "${wanted:?}" "${archive?}"
@@ -89,6 +91,11 @@ failed=
 printf %s "$record" >> $installed
 # shellcheck disable=SC2086 # a list
 packages_install $missing || failed=yes
+if [ -z "$failed$archive" ] && [ -n "${optional:-}" ] && ! command -v "$optional" > /dev/null; then
+  echo "- $optional" >> $installed
+  packages_install "$optional" || echo "continuing without $optional" >&2
+fi
+
 [ -z "$archive" ] || sync -f /usr
 finish
 [ -z "$failed" ]

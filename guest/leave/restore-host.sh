@@ -142,12 +142,24 @@ keep_takeover_backup() {
   fi
 }
 
+# Scheduled backups in the default directory contain the cluster's keys and data. A backup without
+# the marker of the schedule is one that the user wants to keep.
+remove_backups() {
+  backups=/var/backups/quorate
+  for marker in "$backups"/*.tar.gz.age.scheduled; do
+    rm -f "${marker%.scheduled}" "${marker%.scheduled}".proven-* "$marker"
+  done
+
+  rm -f "$backups"/*.tar.gz.age*.part
+  rmdir $backups 2>/dev/null
+}
+
 # Deletes entries by name. If the operator runs quorate on this host, the state directory also holds
 # their cluster keys, labs and backups.
 remove_state() {
   rm -rf /etc/quorate $state/stamps $state/install $state/restore $state/drill $state/new-services*
   rm -rf $state/backup-problem $state/newest-backup $state/proven-backup \
-    $state/backup-authorities $state/backup.??????
+    $state/backup-authorities $state/backup-mount $state/backup.??????
   rm -rf $state/set-aside $state/written $state/restart
 
   # Rename the record first, so that the next run never starts from a partly deleted one.
@@ -169,6 +181,7 @@ restart_docker_containers
 remove_unused_packages
 fail_on_leftovers
 keep_takeover_backup
+remove_backups
 remove_state
 
 # The state directory may have other content, so a failed rmdir is not an error.

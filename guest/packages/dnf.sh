@@ -33,9 +33,6 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
     # shellcheck disable=SC2046 # a list
     dnf_yes --setopt=exit_on_lock=True install $(packages_named "$@") && return
     case " $* " in
-      *' age '*) echo 'age is in the repository EPEL: dnf install epel-release' >&2 ;;
-    esac
-    case " $* " in
       *' pacemaker '*)
         echo 'Pacemaker is in the repository HighAvailability: dnf config-manager --set-enabled highavailability' >&2
         ;;

@@ -2,15 +2,18 @@
 # Written by quorate. Backs up the cluster to a folder, in the format of `quorate backup create`. Started on each control plane by
 # quorate-backup.timer. If the control planes share the folder, the first one makes the backup and the others find it. The unit sets
 #   FOLDER        where backups are kept, a path or s3://BUCKET/FOLDER; empty = no backups
+#   OWN_FOLDER    set if FOLDER is the default one, which this script creates on the disk of the machine
 #   SERVER        address and credentials for s3://, see backup-bucket.sh
 #   EVERY_HOURS   time between two backups
 #   KEEP          number of scheduled backups to keep, and of those that were restored as a test
-#   RECIPIENTS    public keys of age, separated by commas
+#   RECIPIENTS    the owner's public keys of age, separated by commas; can be empty
 #   CLUSTER, PLACE, KUBERNETES, QUORATE   values for the description of the backup
 #   ETCD          client URLs of the members, separated by spaces
 #   FLAG_FILES    FLAG=PATH of files that flags of the API server name, separated by spaces
 [ -n "${FOLDER:-}" ] || exit 0
-: "${EVERY_HOURS:?}" "${KEEP:?}" "${RECIPIENTS:?}" "${CLUSTER:?}" "${PLACE:?}" "${KUBERNETES:?}" "${QUORATE:?}" "${ETCD:?}"
+: "${EVERY_HOURS:?}" "${KEEP:?}" "${RECIPIENTS?}" "${CLUSTER:?}" "${PLACE:?}" "${KUBERNETES:?}" "${QUORATE:?}" "${ETCD:?}"
+# The timer can fire during the first build, when there is nothing to back up yet.
+[ -e /etc/quorate/applied.json ] || [ -e /etc/quorate/intended.json ] || [ -z "$(find /etc/quorate/backup -mmin -60 2> /dev/null)" ] || exit 0
 set -u
 umask 077
 pki=/etc/kubernetes/pki
@@ -62,10 +65,14 @@ in_folder() {
   [ $? != 124 ] || fail "$FOLDER has not responded for $stall seconds; check its mount"
   return 1
 }
+test_folder() { in_folder /usr/local/libexec/quorate/backup-directory "$FOLDER" "$mounted"; }
+# Other programs use the parent directory too.
+# shellcheck disable=SC2016 # The inner shell expands it.
+create_folder() { in_folder sh -c 'umask 022; mkdir -p -m 700 "$0"' "$FOLDER"; }
 # require_folder: a network mount that is missing must not be replaced by a local folder. Sets `mount`, the mount point of the folder.
 mount=
 require_folder() {
-  in_folder /usr/local/libexec/quorate/backup-directory "$FOLDER" "$mounted" ||
+  test_folder || { [ -n "${OWN_FOLDER:-}" ] && grep -qx absent "$work/said" && create_folder && test_folder; } ||
     fail "$(sed -n 's/^fault //p' "$work/said" | grep . || tail -n 1 "$work/said")"
   previous_mount=$mount mount=$(sed -n 's/^mount //p' "$work/said")
   [ "${previous_mount:-$mount}" = "$mount" ] || fail "the mount of $FOLDER changed during the backup"
@@ -157,10 +164,35 @@ sources=$(
 )
 [ -n "$sources" ] || fail 'no etcd member responds and has a leader'
 
-# The snapshot and its archive. etcd can be on the same disk, and stops accepting writes when that is full.
-needed=$(($(echo "$sources" | awk '$3 > most { most = $3 } END { printf "%d", most / 1048576 }') * 2 + 1024))
-free=$(df -BM --output=avail $state | tail -n 1 | tr -dc 0-9)
-[ "$free" -ge "$needed" ] || fail "$state needs $needed MiB of free space for a backup, and has $free MiB"
+# The snapshot and its archive, and later the archive and its copy.
+needed=$(($(echo "$sources" | awk '$3 > most { most = $3 } END { printf "%d", most / 1048576 }') * 2))
+mebibytes() { df -BM --output="$1" "$2" | tail -n 1 | tr -dc 0-9; }
+# require_space DIRECTORY: etcd can be on the same disk, and stops accepting writes when that is full. With less than 15 % free, the kubelet of a
+# host evicts pods. So in the default folder, the oldest backups make room, if that is enough. The newest one always stays.
+require_space() {
+  reserve=1024 spare='' spare_size=0
+  if [ -n "${OWN_FOLDER:-}" ]; then
+    [ "$PLACE" = lab ] || reserve=$((reserve + $(mebibytes size "$1") * 15 / 100))
+    [ "$(stat -c %d "$1/")" != "$(stat -c %d "$FOLDER/")" ] || spare=$(echo "$said" | head -n -1)
+  fi
+  for old in $spare; do spare_size=$((spare_size + $(stat -c %s "$FOLDER/$old" 2> /dev/null || echo 0))); done
+  [ $(($(mebibytes avail "$1") + spare_size / 1048576)) -ge $((needed + reserve)) ] || spare=
+
+  for old in $spare; do
+    [ "$(mebibytes avail "$1")" -lt $((needed + reserve)) ] || break
+    delete "$old"
+    echo "deleted $old to make room"
+  done
+
+  free=$(mebibytes avail "$1")
+  [ "$free" -ge $((needed + reserve)) ] || fail "$1 needs $((needed + reserve)) MiB of free space for a backup, and has $free MiB"
+}
+if [ -n "${OWN_FOLDER:-}" ]; then
+  # No other machine writes here, so these are from a run that was killed.
+  rm -f "$FOLDER/$start"*.tar.gz.age*.part
+  require_space "$FOLDER"
+fi
+require_space $state
 
 at=$(date -u +%Y-%m-%dT%H:%M:%S.000Z)
 name=$start$(date -u -d "$at" +%Y%m%dT%H%M%SZ)-$id.tar.gz.age
@@ -186,7 +218,7 @@ save() {
   # The last 32 bytes are the SHA-256 of all bytes before them.
   [ "$(head -c -32 etcd.db | sha256sum | cut -c1-64)" = "$(tail -c 32 etcd.db | od -An -v -tx1 | tr -d ' \n')" ]
 }
-# The keys of the hardened profile can read all Secrets of a snapshot if they stay the same while it is made.
+# The encryption keys can read all Secrets of a snapshot if they stay the same while it is made.
 keys=/etc/kubernetes/encryption-keys.json
 [ ! -e $keys ] || cp $keys . || fail "cannot read $keys"
 source='' reason=''
@@ -213,6 +245,7 @@ done
 mkdir -p authorities/etcd flags
 authorities='ca.crt ca.key etcd/ca.crt etcd/ca.key front-proxy-ca.crt front-proxy-ca.key sa.key sa.pub'
 [ ! -e $pki/ca-cross-signed.pem ] || authorities="$authorities ca-cross-signed.pem"
+[ ! -e $pki/previous-backup-keys.txt ] || authorities="$authorities previous-backup-keys.txt"
 for file in $authorities; do
   cp "$pki/$file" "authorities/$file" || fail "cannot read $pki/$file"
   files="$files authorities/$file"
@@ -236,12 +269,21 @@ done
   printf '}}\n'
 } > backup.json
 
-set --
-for key in $(echo "$RECIPIENTS" | tr , ' '); do set -- "$@" -r "$key"; done
+for program in tar gzip; do command -v $program > /dev/null || fail "$program is not installed"; done
+recipients=$(echo "$RECIPIENTS" | tr , ' ')
+case $recipients in
+  # age does not mix post-quantum keys with others.
+  age1pq1* | age1tagpq1*) ;;
+  *) recipients="$recipients $(cat /etc/quorate/backup-recipient)" || fail 'this machine has no public key of the cluster; run quorate apply' ;;
+esac
+# shellcheck disable=SC2046,SC2086 # lists
+encrypt() {
+  if command -v age > /dev/null; then exec age $(printf ' -r %s' $recipients); else exec /usr/local/libexec/quorate/backup-encrypt $recipients; fi
+}
 # The status of a pipe is that of its last command.
 # shellcheck disable=SC2015,SC2086 # Each failure has the same result. $files is a list.
-{ tar --format=ustar -cf - backup.json $files etcd.db && : > packed; } | { gzip -1 && : > compressed; } | age "$@" -o "$name" &&
-  [ -e packed ] && [ -e compressed ] || fail 'cannot pack and encrypt the backup'
+{ tar --format=ustar -cf - backup.json $files etcd.db && : > packed; } | { gzip -1 && : > compressed; } | encrypt > "$name" 2> reason &&
+  [ -e packed ] && [ -e compressed ] || fail "cannot pack and encrypt the backup$(sed -n '1s/^/: /p' reason)"
 rm etcd.db
 put "$name"
 echo "made by the schedule of $CLUSTER, and deleted in turn. To keep the backup, delete this file" > "$name.scheduled"

@@ -1,8 +1,9 @@
-// Chooses the keys that encrypt and decrypt backups with age: a passphrase, the user's keys, or by
-// default a key that quorate generates in the local state directory.
+// Chooses the keys that encrypt and decrypt backups with age: a passphrase, the user's keys, the
+// keys of the cluster, and a key that quorate generates in the local state directory.
 
 import { randomBytes } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Decrypter } from 'age-encryption'
 import { createFile } from '../base/atomic-file.js'
@@ -60,11 +61,7 @@ export const ensureLocalBackupKey = async (
   const wasCreated = await createFile(path, content)
   if (wasCreated) return { path, recipient }
 
-  const [secret] = parseSecretKeys(await readKeyFile(path))
-  if (secret === undefined) {
-    throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
-  }
-
+  const [secret = ''] = await requireSecretKeys(path)
   return { path, recipient: await identityToRecipient(secret) }
 }
 
@@ -120,43 +117,77 @@ const startFileForRecipients = async (recipients: readonly string[]): Promise<Ag
   return { ...start, fileKey }
 }
 
+/** age does not mix such keys with others, which would make their protection useless. */
+const isPostQuantum = (recipient: string): boolean => /^age1(tag)?pq1/.test(recipient)
+
 /**
- * Uses the passphrase, the recipients, or by default the local key. `keyFile` is set if only the
- * key of this computer can decrypt the backup. Throws backup-key-unusable.
+ * Encrypts for the user's recipients, or by default the local key, and for `clusterRecipients`. A
+ * passphrase replaces them all, because age allows no key beside it. `keyFile` is the local key, if
+ * it is used. Throws backup-key-unusable.
  */
 export const createEncrypter = async (
   keys: BackupKeys,
   stateRoot: string,
+  clusterRecipients: readonly string[] = [],
 ): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
   if (keys.passphraseFile) {
     return { encrypter: createPassphraseEncrypter(await readPassphrase(keys.passphraseFile)) }
   }
 
   const localKey = keys.recipients?.length ? undefined : await ensureLocalBackupKey(stateRoot)
+  const chosen = localKey ? [localKey.recipient] : (keys.recipients ?? [])
+  const added = chosen.every(isPostQuantum)
+    ? clusterRecipients.filter(isPostQuantum)
+    : clusterRecipients
   const encrypter = (): Promise<AgeStart> =>
-    startFileForRecipients(localKey ? [localKey.recipient] : (keys.recipients ?? []))
+    startFileForRecipients([...new Set([...chosen, ...added])])
 
   // A test call, so that an unusable key is reported before any data is read.
   await encrypter()
   return { encrypter, ...(localKey ? { keyFile: localKey.path } : {}) }
 }
 
+/** The key files of this computer: its own, and those of the clusters that it has operated. */
+const listLocalKeyFiles = async (stateRoot: string): Promise<string[]> => {
+  const directory = join(stateRoot, 'backup-keys')
+  const names = existsSync(directory) ? await readdir(directory) : []
+  const clusterFiles = names.filter((name) => name.endsWith('.txt'))
+
+  return [getLocalKeyPath(stateRoot), ...clusterFiles.map((name) => join(directory, name))]
+}
+
+const readLocalKeys = async (stateRoot: string): Promise<string[]> => {
+  const paths = (await listLocalKeyFiles(stateRoot)).filter((path) => existsSync(path))
+  return (await Promise.all(paths.map(readKeyFile))).flatMap(parseSecretKeys)
+}
+
+const requireSecretKeys = async (path: string): Promise<string[]> => {
+  const secrets = parseSecretKeys(await readKeyFile(path))
+  if (secrets.length > 0) return secrets
+
+  throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+}
+
 /**
- * Uses the given key or passphrase, or by default the key of this computer. Throws
- * backup-key-unusable.
+ * Uses the given key or passphrase, or by default `clusterKeys` and all keys on this computer.
+ * Throws backup-key-unusable.
  */
-export const createDecrypter = async (keys: BackupKeys, stateRoot: string): Promise<Decrypter> => {
+export const createDecrypter = async (
+  keys: BackupKeys,
+  stateRoot: string,
+  clusterKeys: readonly string[] = [],
+): Promise<Decrypter> => {
   const { Decrypter } = await import('age-encryption')
   const decrypter = new Decrypter()
   if (keys.passphraseFile) decrypter.addPassphrase(await readPassphrase(keys.passphraseFile))
   if (keys.passphraseFile && !keys.identityFile) return decrypter
 
-  const path = keys.identityFile ?? getLocalKeyPath(stateRoot)
-  const secrets = parseSecretKeys(await readKeyFile(path))
-  if (secrets.length === 0) {
-    throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
-  }
+  const known = keys.identityFile ? [] : [...clusterKeys, ...(await readLocalKeys(stateRoot))]
+  const secrets =
+    known.length > 0
+      ? known
+      : await requireSecretKeys(keys.identityFile ?? getLocalKeyPath(stateRoot))
 
-  for (const secret of secrets) decrypter.addIdentity(secret)
+  for (const secret of new Set(secrets)) decrypter.addIdentity(secret)
   return decrypter
 }

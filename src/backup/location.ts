@@ -40,8 +40,11 @@ const openBackend = (text: string): BackupLocation => {
  * Returns the backup location for a path or URL, without accessing it yet. All methods throw
  * backup-place-unusable or backup-bucket-unusable if the directory cannot be used.
  */
-export const openBackupLocation = (text: string): BackupLocation => {
-  const location = openBackend(text)
+export const openBackupLocation = (text: string): BackupLocation => withProblems(openBackend(text))
+
+/** Reports the errors of a location as backup-place-unusable. */
+export const withProblems = (location: BackupLocation): BackupLocation => {
+  const { name: text } = location
 
   const rethrowAsProblem = (error: unknown): never => {
     if (error instanceof ProblemError || (error instanceof Error && error.name === 'AbortError')) {

@@ -10,7 +10,7 @@ export const encryptFlags: readonly FlagSpec[] = [
   {
     flags: '--recipient <keys>',
     about:
-      'Public keys (age1...), comma-separated, instead of the key of this computer; any of them opens the backup',
+      'Public keys (age1...), comma-separated, instead of the key of this computer; any of them opens the backup, as do the keys of the cluster',
   },
   passphraseFlag,
 ]
@@ -18,7 +18,7 @@ export const encryptFlags: readonly FlagSpec[] = [
 export const decryptFlags: readonly FlagSpec[] = [
   {
     flags: '--key <file>',
-    about: 'File with the secret key (AGE-SECRET-KEY-...); default: the key of this computer',
+    about: 'File with the secret key (AGE-SECRET-KEY-...); default: the keys on this computer',
   },
   passphraseFlag,
 ]

@@ -15,6 +15,7 @@ import {
   type SshAccess,
 } from '../model/cluster.js'
 import { type Section, type Settings, sections } from '../model/settings/sections.js'
+import { withBackupDefaults } from './backup.js'
 import { defaults } from './defaults.js'
 import { type LocalFile, readOrEmptySync } from './local-files.js'
 import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
@@ -157,16 +158,6 @@ export const convertHosted = (wire: Wire, host: Cluster, hostFile: string): Host
   service: convertService(wire.spec.controlPlane?.hosted?.service ?? {}),
 })
 
-const convertBackup = (
-  backup: NonNullable<Wire['spec']['backup']>,
-): NonNullable<Cluster['backup']> => ({
-  folder: backup.folder,
-  everyHours: backup.everyHours ?? defaults.backupHours,
-  keep: backup.keep ?? defaults.backupsKept,
-  recipients: [...backup.recipients],
-  ...(backup.credentialsFile === undefined ? {} : { credentialsFile: backup.credentialsFile }),
-})
-
 /** `wire` and `files` are the result of `withAbsolutePaths`. Never throws. */
 export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
   const { spec } = wire
@@ -198,7 +189,9 @@ export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
     },
     dns: { replicas: spec.dns?.replicas ?? defaults.dnsReplicas, ...pickSettings('dns', spec.dns) },
     ...pickSettings('spec', spec),
-    ...(spec.backup ? { backup: convertBackup(spec.backup) } : {}),
+    ...(spec.backup === undefined
+      ? {}
+      : { backup: spec.backup && withBackupDefaults(spec.backup) }),
     ...(spec.controlPlane?.extraArgs
       ? { extraArgs: convertExtraArgs(spec.controlPlane.extraArgs) }
       : {}),

@@ -16,7 +16,9 @@ export const defaults = {
   nodePortRange: defaultNodePortRange,
   hostedReplicas: 3,
   hostedNodePort: 30_443,
+  backupFolder: '/var/backups/quorate',
   backupHours: 6,
   backupsKept: 28,
+  backupsKeptInDefaultFolder: 8,
   labSystem: 'debian-12',
 } as const

@@ -150,13 +150,18 @@ export const clusterRecord: z.ZodType<Cluster> = record<
   }),
   dns: record<Cluster['dns']>({ replicas: number, ...sections.dns }),
   ...sections.spec,
-  backup: record<BackupSettings>({
-    folder: text,
-    everyHours: number,
-    keep: number,
-    recipients: texts,
-    credentialsFile: text.optional(),
-  }).optional(),
+  backup: z
+    .union([
+      record<BackupSettings>({
+        folder: text,
+        everyHours: number,
+        keep: number,
+        recipients: texts,
+        credentialsFile: text.optional(),
+      }),
+      z.literal(false),
+    ])
+    .optional(),
   extraArgs: record<ExtraArgs>({
     apiServer: flags,
     controllerManager: flags,

@@ -180,6 +180,50 @@ const extraArgs = z
 
 const routerId = (description: string) => z.int().min(1).max(255).meta({ description }).optional()
 
+const backupSettings = z.strictObject({
+  folder: z
+    .string()
+    .regex(
+      /^(\/|s3:\/\/[a-z0-9])[A-Za-z0-9._/-]+$/,
+      'an absolute path or s3://BUCKET/DIR, of letters, digits and ._-/',
+    )
+    .meta({
+      description:
+        'Directory on every control plane, preferably a network mount, or s3://BUCKET/DIR. quorate creates only the default directory.',
+      default: defaults.backupFolder,
+    })
+    .optional(),
+  credentialsFile: localPath(
+    'For s3://: file on this computer in the format of ~/.aws/credentials, with the section default and mode 0600. It can also set region, endpoint_url and ca_bundle.',
+  ).optional(),
+  everyHours: z
+    .int()
+    .min(1)
+    .max(168)
+    .meta({ description: 'Hours between two backups.', default: defaults.backupHours })
+    .optional(),
+  keep: z
+    .int()
+    .min(1)
+    .max(10_000)
+    .meta({
+      description: `Number of backups to keep; default: ${defaults.backupsKeptInDefaultFolder} in the default directory, and ${defaults.backupsKept} in another.`,
+    })
+    .optional(),
+  recipients: z
+    .array(
+      z
+        .string()
+        .regex(/^age1[0-9a-z]+$/, 'a public key that begins with age1')
+        .meta({ description: 'A public key that begins with age1.' }),
+    )
+    .meta({
+      description:
+        'Public keys. Their secret keys decrypt the backups, as does the key of the cluster.',
+    })
+    .optional(),
+})
+
 const additionalEndpoint = z.union([
   address('An address with the port of the endpoint.'),
   z
@@ -271,45 +315,11 @@ const spec = z
       .optional(),
     ...sections.spec,
     backup: z
-      .strictObject({
-        folder: z
-          .string()
-          .regex(
-            /^(\/|s3:\/\/[a-z0-9])[A-Za-z0-9._/-]+$/,
-            'an absolute path or s3://BUCKET/DIR, of letters, digits and ._-/',
-          )
-          .meta({
-            description:
-              'Directory on every control plane, preferably a network mount, or s3://BUCKET/DIR. quorate creates neither directories nor buckets.',
-          }),
-        credentialsFile: localPath(
-          'For s3://: file on this computer in the format of ~/.aws/credentials, with the section default and mode 0600. It can also set region, endpoint_url and ca_bundle.',
-        ).optional(),
-        everyHours: z
-          .int()
-          .min(1)
-          .max(168)
-          .meta({ description: 'Hours between two backups.', default: defaults.backupHours })
-          .optional(),
-        keep: z
-          .int()
-          .min(1)
-          .max(10_000)
-          .meta({ description: 'Number of backups to keep.', default: defaults.backupsKept })
-          .optional(),
-        recipients: z
-          .array(
-            z
-              .string()
-              .regex(/^age1[0-9a-z]+$/, 'a public key that begins with age1')
-              .meta({ description: 'A public key that begins with age1.' }),
-          )
-          .min(1)
-          .meta({
-            description: 'Public keys. The secret key of any of them decrypts the backups.',
-          }),
+      .union([backupSettings, z.literal(false)])
+      .meta({
+        description:
+          'Regular backups by the control planes, which are on by default. false switches them off.',
       })
-      .meta({ description: 'Regular backups by the control planes; absent = none.' })
       .optional(),
     lab: z
       .strictObject({

@@ -65,25 +65,23 @@ export const nginxGroup: CommandGroup = {
   units: ['nginx.service'],
 }
 
-/** Encrypts scheduled backups. */
-export const ageGroup: CommandGroup = provides('age')
-
-/** Pack scheduled backups. */
-export const archiveGroups: readonly CommandGroup[] = [provides('tar'), provides('gzip')]
-
 /**
  * Installed if possible. A cluster serves without them, so a host that reaches no repository only
  * gets a warning. Debian always has them, and the RHEL family uses the same names.
  */
 export const auxiliaryGroups: readonly CommandGroup[] = [
   provides('diffutils', 'cmp'),
-  ...archiveGroups,
+  // These pack scheduled backups.
+  provides('tar'),
+  provides('gzip'),
 ]
 
 /** Never installed for their own sake. Scripts call them only on hosts that have them. */
 export const conditionalCommands: Readonly<Record<string, readonly string[]>> = {
   packageManager: words('apt-cache apt-config apt-get dpkg dpkg-query dnf rpm'),
   otherSoftware: words('crio docker firewall-cmd tc'),
+  // Installed with other packages if the repository has it.
+  backups: words('age'),
   drill: words('arping mkfs.ext4'),
   // Essential in Debian. The RHEL family gets it with pgrep.
   distribution: words('pidof'),

@@ -120,7 +120,7 @@ export interface BackupSettings {
   everyHours: number
   /** The number of backups to retain. */
   keep: number
-  /** The age public keys for which backups are encrypted. */
+  /** The age public keys for which backups are encrypted, besides the cluster's own. */
   recipients: string[]
   /** Address and credentials for `s3://`, on the operator's computer. */
   credentialsFile?: string
@@ -176,8 +176,8 @@ export interface Cluster extends Settings<'spec'> {
     usedFrom?: Exclude<Topology, 'user-etcd'>
   }
   dns: Settings<'dns'> & { replicas: number }
-  /** Scheduled backups by the control planes; absent = none. */
-  backup?: BackupSettings
+  /** Scheduled backups by the control planes. Absent = none, because nobody has decided yet. */
+  backup?: BackupSettings | false
   /** For machines that quorate creates on this computer. Absent = Debian 12. */
   lab?: { os: LabSystem }
   machines: MachineSpec[]

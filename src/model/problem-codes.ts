@@ -274,6 +274,7 @@ export const problemCodes = {
   'backup-file-missing': 'Q4120',
   'restore-unfinished': 'Q4121',
   'restore-incomplete': 'Q4122',
+  'backup-not-found': 'Q4123',
   'upgrade-skips-version': 'Q4150',
   'upgrade-to-older-version': 'Q4151',
   'upgrade-back-to-newer-version': 'Q4152',

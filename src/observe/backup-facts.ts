@@ -1,6 +1,8 @@
 import { fallBackTo } from '../base/trace.js'
+import { isDefaultBackupFolder } from '../config/backup.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
+import type { BackupSettings } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { backupConfigPath, backupMountPath } from '../render/backup.js'
 import type { BackupFacts } from './live.js'
@@ -17,8 +19,10 @@ const parseDirectoryFacts = (folder: string, output: string): Partial<BackupFact
   const repair = findField(output, 'repair')
   const vanishedBackup = findField(output, 'vanished')
 
-  // The user creates the directory after applying the file. Only a failed attempt reports it.
-  if (lines.includes('absent') && !vanishedBackup) return {}
+  // The next backup creates the default directory.
+  const isAbsent = lines.includes('absent')
+  if (isAbsent && isDefaultBackupFolder(folder)) return vanishedBackup ? { vanishedBackup } : {}
+  if (isAbsent && reason) return { directoryFault: { reason, isAbsent } }
 
   if (reason) {
     const isUndeclared = lines.includes('undeclared')
@@ -58,7 +62,7 @@ const observeDirectory = async (
 /** Reads the state of the scheduled backups from one control plane. */
 export const observeBackups = async (
   machine: Pick<Machine, 'name' | 'sh'>,
-  folder: string | undefined,
+  schedule: Pick<BackupSettings, 'folder'> | false | undefined,
   call: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<BackupFacts> => {
   const { deadlineMs, signal } = call
@@ -75,6 +79,8 @@ export const observeBackups = async (
   const newest = readField('newest')
   const testRestore = readField('proven')
   const outcome = readField('outcome')
+
+  const folder = schedule ? schedule.folder : undefined
 
   // A second call, so that a machine that is off fails within the short timeout.
   const directoryFacts =

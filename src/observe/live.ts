@@ -118,6 +118,8 @@ export interface BackupDirectoryFault {
   reason: string
   /** A shell script that repairs it. */
   repair?: string
+  /** The directory does not exist, and no known mount is missing. */
+  isAbsent?: boolean
   /** A mount is missing that neither /etc/fstab nor a unit declares. */
   isUndeclared?: boolean
 }

@@ -414,7 +414,7 @@ const collectCertificateFiles = async (ctx: PartContext): Promise<PartObservatio
 
 const collectBackups = async (ctx: PartContext): Promise<PartObservation> => {
   const requests = controlPlanes(ctx.cluster).map(({ name }) =>
-    observeBackups(ctx.fleet.machine(name), ctx.cluster.backup?.folder, toCallOptions(ctx)),
+    observeBackups(ctx.fleet.machine(name), ctx.cluster.backup, toCallOptions(ctx)),
   )
 
   return { backups: await Promise.all(requests) }

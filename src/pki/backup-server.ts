@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path'
 import { parseIniSection } from '../base/ini.js'
 import { discardError } from '../base/trace.js'
 import { getS3Server } from '../client/s3-access.js'
+import { findBucketSettings } from '../config/backup.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { backupServerPath } from '../render/backup.js'
@@ -24,7 +25,7 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
     mode: 0o600,
   })
 
-  const credentialsFile = backup?.folder.startsWith('s3://') ? backup.credentialsFile : undefined
+  const credentialsFile = findBucketSettings(backup)?.credentialsFile
   if (credentialsFile === undefined) return [toConfigFile('')]
 
   try {

@@ -41,6 +41,8 @@ export interface CertificateAuthorities {
    * servers are accepted by pods that know only a previous CA. Empty if the CA was never replaced.
    */
   crossSigned: string
+  /** The content of the file `previousBackupKeysName`, or empty. */
+  previousBackupKeys: string
   /**
    * Signs service account tokens. Must be the same on every control plane; otherwise they would
    * reject each other's tokens.
@@ -127,14 +129,22 @@ export const caFileNames = [
  */
 export const crossSignedName = 'ca-cross-signed.pem'
 
+/** The keys that open backups from before a replacement of the cluster's CA (backup-key.ts). */
+export const previousBackupKeysName = 'previous-backup-keys.txt'
+
+/** The files that only a cluster has whose CA was replaced. */
+export const successorFileNames = [crossSignedName, previousBackupKeysName]
+
 /** Reads all CA files by name, for another operator or a backup. */
 export const exportCAs = async (dir: string): Promise<Record<string, string>> => {
   const entries = caFileNames.map(async (name) => [name, await readFile(caPath(dir, name), 'utf8')])
-  const crossSigned = await readOrEmpty(caPath(dir, crossSignedName))
-  return {
-    ...Object.fromEntries(await Promise.all(entries)),
-    ...(crossSigned ? { [crossSignedName]: crossSigned } : {}),
+  const files: Record<string, string> = Object.fromEntries(await Promise.all(entries))
+  for (const name of successorFileNames) {
+    const text = await readOrEmpty(caPath(dir, name))
+    if (text) files[name] = text
   }
+
+  return files
 }
 
 /**
@@ -218,6 +228,7 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
   return {
     certificates,
     crossSigned,
+    previousBackupKeys: await readOrEmpty(caPath(dir, previousBackupKeysName)),
     serviceAccount: { key: serviceAccount.key, pub: serviceAccount.cert },
   }
 }

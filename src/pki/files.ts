@@ -7,9 +7,11 @@ import {
   signingCaPath,
 } from '../model/managed-file.js'
 import { getProxyKind } from '../model/proxy.js'
+import { backupRecipientPath } from '../render/backup.js'
 import { apiServerUrl, getProxyBinding, kubeletServerUrl } from '../render/endpoint.js'
 import { identityFile } from '../render/identity.js'
 import { renderFilesPatch } from '../render/kubeadm.js'
+import { deriveBackupKey } from './backup-key.js'
 import { backupServerFiles } from './backup-server.js'
 import {
   type CaName,
@@ -17,6 +19,7 @@ import {
   crossSignedName,
   getSigningFiles,
   getTrustBundle,
+  previousBackupKeysName,
 } from './cas.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import type { Leaves } from './leaves.js'
@@ -84,7 +87,7 @@ export const renderPkiFiles = async (
   const isControlPlane = hasRole('control-plane')
   const isNode = isControlPlane || hasRole('worker')
   const isEtcdMember = hasRole('etcd') && !cluster.etcd.external
-  const { certificates, crossSigned, serviceAccount } = cas
+  const { certificates, crossSigned, previousBackupKeys, serviceAccount } = cas
   const ca = getTrustBundle(certificates.ca)
   const userEtcd =
     isControlPlane && cluster.etcd.external ? await userEtcdTls(cluster.etcd.external) : undefined
@@ -161,6 +164,9 @@ export const renderPkiFiles = async (
   const signingKeyFiles = (): ManagedFile[] => [
     publicFile(signingCaPath, certificates.ca.cert),
     ...(crossSigned ? [publicFile(`${pkiDir}/${crossSignedName}`, crossSigned)] : []),
+    ...(previousBackupKeys
+      ? [secretFile(`${pkiDir}/${previousBackupKeysName}`, previousBackupKeys)]
+      : []),
     secretFile(`${pkiDir}/sa.key`, serviceAccount.key),
     secretFile(`${pkiDir}/sa.pub`, serviceAccount.pub),
   ]
@@ -184,6 +190,9 @@ export const renderPkiFiles = async (
     usesManagedEtcd ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) }) : [],
     userEtcd ? userEtcdFiles(userEtcd) : [],
     isControlPlane ? backupServerFiles(cluster) : [],
+    isControlPlane && cluster.backup
+      ? [publicFile(backupRecipientPath, `${deriveBackupKey(certificates.ca.key).recipient}\n`)]
+      : [],
     getProxyBinding(cluster, machine) && getProxyKind(cluster) === 'haproxy'
       ? [{ ...publicFile(haproxyCaPath, ca), unit: 'haproxy.service', action: 'reload' as const }]
       : [],

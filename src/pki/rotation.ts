@@ -16,7 +16,15 @@ import { z } from 'zod'
 import { splitPemBlocks } from '../base/pem.js'
 import { readOrEmpty } from '../base/read-or-empty.js'
 import { parseRecord } from '../config/record.js'
-import { type CaName, caNames, caPath, commonNames, crossSignedName } from './cas.js'
+import { addBackupKeys, deriveBackupKey } from './backup-key.js'
+import {
+  type CaName,
+  caNames,
+  caPath,
+  commonNames,
+  crossSignedName,
+  previousBackupKeysName,
+} from './cas.js'
 import { crossSign, generateCa, generateSigningKey, type KeyPair } from './issue.js'
 import { sameKey } from './same-key.js'
 import { replaceFile } from './store.js'
@@ -196,7 +204,11 @@ const transitions: Record<RotationPhase, PhaseTransition> = {
     const next = certificates.find((certificate) => !previous.has(certificate))
     if (next === undefined || !previous.has(signingCert)) return false
 
-    if (name === 'ca') await writeCrossSigned(dir, next, signingCert)
+    if (name === 'ca') {
+      await writeCrossSigned(dir, next, signingCert)
+      await keepBackupKey(dir, signingCert)
+    }
+
     await replaceFile(
       certificatePath(dir, name),
       [next, ...certificates.filter((certificate) => certificate !== next)].join(''),
@@ -224,10 +236,20 @@ const transitions: Record<RotationPhase, PhaseTransition> = {
   },
 }
 
+const readCaKey = async (dir: string, certificate: string): Promise<string> => {
+  const keys = splitPemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
+  return keys.find((candidate) => sameKey(candidate, certificate)) ?? ''
+}
+
+/** Earlier backups must still open when the CA from which their key was derived is gone. */
+const keepBackupKey = async (dir: string, signingCert: string): Promise<void> => {
+  const { secret } = deriveBackupKey(await readCaKey(dir, signingCert))
+  await addBackupKeys(caPath(dir, previousBackupKeysName), [secret])
+}
+
 const writeCrossSigned = async (dir: string, next: string, signingCert: string): Promise<void> => {
   const path = caPath(dir, crossSignedName)
-  const keys = splitPemBlocks(await readFile(caPath(dir, 'ca.key'), 'utf8'))
-  const key = keys.find((candidate) => sameKey(candidate, signingCert)) ?? ''
+  const key = await readCaKey(dir, signingCert)
   const earlierCerts = splitPemBlocks(await readOrEmpty(path)).filter(
     (block) => !sameKey(block, next),
   )

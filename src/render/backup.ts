@@ -1,5 +1,6 @@
 // Renders the script, settings and systemd timer for scheduled backups on the control planes.
 
+import { isDefaultBackupFolder } from '../config/backup.js'
 import { listControlPlaneUserFiles } from '../config/flag-files.js'
 import type { Cluster } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
@@ -15,6 +16,8 @@ export const backupTimer = 'quorate-backup.timer'
 export const backupConfigPath = '/etc/quorate/backup'
 /** Address and credentials of the server for `s3://`, for curl. */
 export const backupServerPath = '/etc/quorate/backup-server'
+/** The public key of the cluster's own key for backups. */
+export const backupRecipientPath = '/etc/quorate/backup-recipient'
 /** Where guest/services/backup.sh records the mount point that held the last backup. */
 export const backupMountPath = '/var/lib/quorate/backup-mount'
 
@@ -59,6 +62,7 @@ const renderSettings = (
 
   const settings = {
     FOLDER: backup.folder,
+    ...(isDefaultBackupFolder(backup.folder) ? { OWN_FOLDER: 'yes' } : {}),
     SERVER: backupServerPath,
     EVERY_HOURS: backup.everyHours,
     KEEP: backup.keep,
@@ -96,6 +100,11 @@ export const backupFiles = (
   {
     path: `${libexec}/backup-directory`,
     content: guestFile('services/backup-directory.sh'),
+    mode: 0o755,
+  },
+  {
+    path: `${libexec}/backup-encrypt`,
+    content: guestFile('services/backup-encrypt.pl'),
     mode: 0o755,
   },
   { path: backupConfigPath, content: renderSettings(cluster, members, lab ? 'lab' : 'hosts') },

@@ -9,11 +9,7 @@ import { controlPlaneFiles } from './control-plane.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdWalPath, memberStamp } from './etcd.js'
 import { obsoleteFiles } from './obsolete-files.js'
-import {
-  backupBinaryPaths,
-  balancerBinaryPaths,
-  installingMarkerPath,
-} from './packaged-binaries.js'
+import { balancerBinaryPaths, installingMarkerPath } from './packaged-binaries.js'
 import { pendingUnitsPath } from './pending-units.js'
 import { pullDirectories } from './pull-settings.js'
 import { binarySmokeTestPath, configSmokeTestPaths } from './smoke-test/record.js'
@@ -46,7 +42,6 @@ export const buildStepFactsQuery = (files: readonly string[]): MachineFactsQuery
     registriesScriptPath,
     etcdWalPath,
     ...balancerBinaryPaths,
-    ...backupBinaryPaths,
     installingMarkerPath,
     ...obsoleteFiles,
     ...listInstalledBinaryPaths(),

@@ -1,15 +1,8 @@
-import { archiveGroups, listCommands } from '../machine/host-commands.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { getProxyKind } from '../model/proxy.js'
 import { getProxyBinding } from '../render/endpoint.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { getVipManager, managers } from '../virtual-ip/managers.js'
-
-/** The binaries that encrypt and pack scheduled backups, with and without a merged /usr. */
-export const backupBinaryPaths = [
-  '/usr/bin/age',
-  ...listCommands(archiveGroups).map((command) => `/bin/${command}`),
-]
 
 /** Exists while guest/install/packages.sh installs, and after an interruption. */
 export const installingMarkerPath = '/var/lib/quorate/new-services'
@@ -35,8 +28,8 @@ export const findMachineVipManager = (
   getProxyBinding(cluster, machine) === 'virtual-ip' ? getVipManager(cluster) : undefined
 
 /**
- * The binaries from Debian packages that a machine needs for its load balancer and for scheduled
- * backups, and that are not installed.
+ * The binaries from Debian packages that a machine needs for its load balancer, and that are
+ * not installed.
  */
 export const listMissingPackagedBinaries = (
   cluster: Cluster,
@@ -48,9 +41,6 @@ export const listMissingPackagedBinaries = (
 
   const manager = findMachineVipManager(cluster, machine)
   if (manager) requiredPaths.push(...manager.packages.binaries)
-
-  const takesBackups = cluster.backup !== undefined && machine.roles.includes('control-plane')
-  if (takesBackups) requiredPaths.push(...backupBinaryPaths)
 
   return requiredPaths.filter((path) => files[path] === undefined)
 }

@@ -7,6 +7,8 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
+  truncateSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -142,11 +144,10 @@ beforeEach(() => {
     writeFileSync(tempPath('etc', name), '{}')
   }
 
+  writeFileSync(tempPath('etc', 'backup-recipient'), 'age1cluster\n')
+
   // Encryption has its own tests with the real binary.
-  writeFileSync(
-    tempPath('bin', 'age'),
-    '#!/bin/sh\nwhile [ "$1" != -o ]; do shift; done\ncat > "$2"\n',
-  )
+  writeFileSync(tempPath('bin', 'age'), `#!/bin/sh\necho "$*" > ${tempPath('recipients')}\ncat\n`)
   writeFileSync(tempPath('bin', 'etcdctl'), etcdctl)
   for (const name of ['age', 'etcdctl']) chmodSync(tempPath('bin', name), 0o755)
   for (const [i, name] of ['a', 'b', 'c'].entries()) {
@@ -206,6 +207,64 @@ describe('a scheduled backup', () => {
       'newest-backup',
       'proven-backup',
     ])
+  })
+
+  it.each([
+    ['age1x,age1y', '-r age1x -r age1y -r age1cluster\n'],
+    ['', '-r age1cluster\n'],
+    ['age1pq1x', '-r age1pq1x\n'],
+  ])('is encrypted for the recipients "%s" and the cluster', async (RECIPIENTS, flags) => {
+    expect((await run({ RECIPIENTS })).exit).toBe(0)
+    expect(readFileSync(tempPath('recipients'), 'utf8')).toBe(flags)
+  })
+
+  it('creates the default directory, but not that of the owner', async () => {
+    rmSync(tempPath('folder'), { recursive: true })
+    expect((await run()).output).toContain('does not exist')
+    expect(existsSync(tempPath('folder'))).toBe(false)
+
+    expect((await run({ OWN_FOLDER: 'yes' })).output).toMatch(/^saved /)
+    expect(statSync(tempPath('folder')).mode & 0o777).toBe(0o700)
+  })
+
+  it('waits for the first build, but not for ever', async () => {
+    rmSync(tempPath('etc', 'applied.json'))
+    writeFileSync(tempPath('etc', 'backup'), '')
+    expect(await run()).toEqual({ exit: 0, output: '' })
+
+    utimesSync(tempPath('etc', 'backup'), 0, 0)
+    expect((await run()).output).toContain('no record of the cluster file')
+  })
+
+  describe('in the default directory of a host with a disk of 100,000 MiB', () => {
+    const reserveMiB = 15_000 + 1024
+    const backups = [2000, 1600, 1200].map((age) => buildBackupName(age))
+
+    /** Each stored backup has 100 MiB. */
+    const runWithFreeSpace = (freeMiB: number): ReturnType<typeof run> => {
+      store(...backups)
+      for (const name of backups) truncateSync(tempPath('folder', name), 100 * 1024 ** 2)
+
+      const count = `$(ls ${tempPath('folder')} | grep -c 'age$')`
+      const df = `case $2 in *size) echo 100000M ;; *) echo $((${freeMiB + 300} - 100 * ${count}))M ;; esac`
+      writeFileSync(tempPath('bin', 'df'), `#!/bin/sh\n${df}\n`, { mode: 0o755 })
+
+      return run({ OWN_FOLDER: 'yes', PLACE: 'hosts', KEEP: '8' })
+    }
+
+    it.each([
+      [0, 3],
+      [1, 2],
+      [200, 1],
+    ])('if %i MiB are missing, keeps %i earlier backups', async (missingMiB, count) => {
+      expect((await runWithFreeSpace(reserveMiB - missingMiB)).exit).toBe(0)
+      expect(listStoredFiles().slice(0, -1)).toEqual(backups.slice(-count))
+    })
+
+    it('deletes nothing if only the newest backup would make enough room', async () => {
+      expect((await runWithFreeSpace(reserveMiB - 201)).output).toContain('of free space')
+      expect(listStoredFiles()).toEqual(backups)
+    })
   })
 
   it('neither deletes nor counts manual backups', async () => {

@@ -34,6 +34,7 @@ describe('the backup check', () => {
     [{ repair: 'mount /mnt' }, /^quorate ssh --file demo cp-1 -- 'mount \/mnt && .*; .* cp-2 /],
     [{ isUndeclared: true }, /^mount the share again .*backup-mount/],
     [{}, /^repair the directory/],
+    [{ isAbsent: true }, /^mount the share .* create the directory: .*mkdir -p \/mnt\/backups && /],
   ])('fails despite a recent backup if the directory is not usable: %j', (fault, hint) => {
     const report = { sinceMs: hoursAgo(9), newestMs: hoursAgo(1), outcome: 'ok' }
     const directoryFault = { reason: 'unusable', ...fault }
@@ -53,15 +54,15 @@ describe('the backup check', () => {
     expect(evaluate({ sinceMs: hoursAgo(999), newestMs, testRestoreMs: hoursAgo(720) })).toBe(
       'True: the newest is 12 h old, last test restore 30 days ago',
     )
-    expect(evaluate({ sinceMs: hoursAgo(1) })).toBe('True: there is none yet')
-    expect(backupChecks.filter((check) => check.applies(demo))).toEqual([])
+    expect(evaluate({ sinceMs: hoursAgo(1) })).toMatch(/^True: there is none yet; the first/)
+    expect(backupChecks.filter((check) => check.applies({ ...demo, backup: false }))).toEqual([])
   })
 
   it('fails when backups are overdue or the last attempt failed, and is unknown without a response', () => {
     expect(evaluate({ sinceMs: hoursAgo(100), newestMs: hoursAgo(14) })).toBe(
       'False: the newest is 14 h old',
     )
-    expect(evaluate({ sinceMs: hoursAgo(14) })).toBe('False: there is none yet')
+    expect(evaluate({ sinceMs: hoursAgo(3) })).toBe('False: there is none yet')
     expect(
       evaluate(
         { sinceMs: hoursAgo(100), newestMs: hoursAgo(1) },

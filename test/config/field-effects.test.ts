@@ -362,6 +362,7 @@ const effects: Record<string, Effect> = {
     value: ['10.99.0.220-10.99.0.229'],
     text: '10.99.0.220-10.99.0.229',
   },
+  'spec.backup': { value: false, text: 'EVERY_HOURS="6"', removes: true },
   'spec.backup.folder': { value: '/srv/copies', text: '/srv/copies' },
   'spec.backup.everyHours': { value: 13, text: 'EVERY_HOURS="13"' },
   'spec.backup.keep': { value: 77, text: 'KEEP="77"' },

@@ -75,12 +75,11 @@ describe('files that quorate writes', () => {
     const optionalFields = fc.record(
       {
         loadBalancer: fc.constant({ addressPool: ['10.99.200.1-10.99.200.9', '10.99.201.0/28'] }),
-        backup: fc.constant({
-          folder: '/mnt/backups',
-          everyHours: 12,
-          keep: 3,
-          recipients: ['age1abc'],
-        }),
+        backup: fc.constantFrom(
+          { folder: '/mnt/backups', everyHours: 12, keep: 3, recipients: ['age1abc'] },
+          { folder: '/var/backups/quorate', everyHours: 6, keep: 8, recipients: [] },
+          false,
+        ),
         virtualRouterId: fc.integer({ min: 1, max: 255 }),
         dns: fc.record({ replicas: fc.integer({ min: 1, max: 9 }) }),
         extraArgs: fc.constant({ apiServer: { 'audit-log-maxage': '30' }, scheduler: { v: '4' } }),

@@ -4,7 +4,6 @@ import { expect, it } from 'vitest'
 import { listInstalledBinaryPaths } from '../../src/bundle/pins.js'
 import { faultTable } from '../../src/drill/faults/table.js'
 import {
-  ageGroup,
   auxiliaryGroups,
   baseGroups,
   conditionalCommands,
@@ -27,7 +26,7 @@ const readFiles = (directory: string, extension: string) =>
     .map((path) => ({ path, text: readFileSync(packageFile(path), 'utf8') }))
 
 const declared = [
-  ...listCommands([...prerequisiteGroups, ...baseGroups, ...auxiliaryGroups, nginxGroup, ageGroup]),
+  ...listCommands([...prerequisiteGroups, ...baseGroups, ...auxiliaryGroups, nginxGroup]),
   ...Object.values(conditionalCommands).flat(),
   ...managers.flatMap(({ packages }) => [...packages.binaries, ...(packages.tools ?? [])]),
   ...listInstalledBinaryPaths(),

@@ -22,9 +22,13 @@ const observe = async (setup: string) => {
     })
   }
 
-  const facts = await observeBackups({ name: 'cp-1', sh }, `${root}/share/prod`, {
-    deadlineMs: neverMs,
-  })
+  const facts = await observeBackups(
+    { name: 'cp-1', sh },
+    { folder: `${root}/share/prod` },
+    {
+      deadlineMs: neverMs,
+    },
+  )
   const { machine, sinceMs, newestMs, outcome, ...findings } = facts
   expect(outcome).toBe('ok')
   return JSON.stringify(findings).replaceAll(root, '')
@@ -40,7 +44,6 @@ const onAccess = (script: string): string => `stub stat '[ $1 = -c ] && echo 1 |
 
 it.each([
   ['a local directory', ''],
-  ['a directory that is not created yet', 'rmdir share/prod'],
   ['a mounted share', `${declare}; ${mount}`],
   ['a slow share', onAccess('sleep 3')],
   ['a move to another directory', `${newest}; ${record('share/old', '$PWD/share')}`],
@@ -50,6 +53,7 @@ it.each([
 })
 
 it.each([
+  ['a directory that was never created', 'rmdir share/prod', /does not exist.*"isAbsent":true/],
   ['a missing mount of /etc/fstab', declare, /is not mounted.*"mount \/share"/],
   [
     'a missing automount',

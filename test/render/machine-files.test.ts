@@ -42,6 +42,7 @@ const kubeadm = [
   '/usr/local/libexec/quorate/backup',
   '/usr/local/libexec/quorate/backup-bucket',
   '/usr/local/libexec/quorate/backup-directory',
+  '/usr/local/libexec/quorate/backup-encrypt',
   '/etc/systemd/system/quorate-certificates.service',
   '/etc/systemd/system/quorate-certificates.timer',
   '/usr/local/libexec/quorate/reload-kubeconfigs',

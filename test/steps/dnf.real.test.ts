@@ -40,7 +40,7 @@ const update = (packages: string) =>
 const steps = {
   install: install('balancer balancer.service nginx-light\ntracker - conntrack'),
   installed: 'balancer; tracker; cat /var/lib/quorate/before/packages /calls',
-  missing: install('encrypter - age'),
+  missing: install('crmadmin - pacemaker'),
   server: withDnfFunctions('packages_server'),
   current: newer,
   publish: 'echo own > /etc/balancer.conf; publish 2',
@@ -101,7 +101,7 @@ for step in ${Object.keys(steps).join(' ')}; do echo "== $step"; bash --posix /s
       install: expect.stringMatching(/exit 0$/),
       installed:
         '1\n1\nbalancer.service nginx\n- conntrack-tools\nmask --quiet balancer.service\nunmask --quiet balancer.service\ndisable --quiet balancer.service\nexit 0',
-      missing: expect.stringMatching(/dnf install epel-release\nexit 1$/),
+      missing: expect.stringMatching(/--set-enabled highavailability\nexit 1$/),
       server: '127.0.0.1\nexit 0',
       current: 'exit 0',
       nothing: 'exit 0',

@@ -60,7 +60,7 @@ export const backupCreate = defineCommand({
     context.out.write(renderObservedBackupNotice(manifest))
     if (keyFile) {
       context.err.write(
-        `Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`,
+        `The key in ${keyFile} opens it. Keep a copy of that file in another place.\n`,
       )
     }
 

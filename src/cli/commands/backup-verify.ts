@@ -4,6 +4,7 @@ import type { Context } from '../context.js'
 import { renderObservedBackupNotice } from '../draw/backup-notice.js'
 import { formatElapsed } from '../duration.js'
 import { decryptFlags, parseKeyFlags } from '../key-flags.js'
+import { createNotePrinter } from '../kubeconfig-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const restoreInLab = async (
@@ -30,11 +31,12 @@ export const backupVerify = defineCommand({
   path: 'backup verify',
   summary: 'Check that a backup is complete and can be opened',
   about:
-    'Decrypts the whole file and compares everything in it with the checksums that were stored when it was created. With --restore, also builds the cluster of the backup in a lab on this computer, runs all health checks there and deletes the lab. The real cluster is not contacted.',
+    'Decrypts the whole file and compares everything in it with the checksums that were stored when it was created. With --restore, also builds the cluster of the backup in a lab on this computer, runs all health checks there and deletes the lab. The real cluster is not changed.',
   arguments: [
     {
       name: 'backup',
-      about: 'The file, USER@HOST:FILE or s3://BUCKET/FILE',
+      about:
+        'The file, USER@HOST:FILE or s3://BUCKET/FILE; or the name of a cluster, for its latest backup, or of a backup on its control planes',
       required: true,
       completes: 'file',
     },
@@ -65,7 +67,8 @@ export const backupVerify = defineCommand({
     const [backup = ''] = input.args
     const restoreTest = input.flags.restore ? await restoreInLab(backup, input, context) : undefined
     const manifest =
-      restoreTest?.manifest ?? (await operations.verifyBackup(backup, parseKeyFlags(input)))
+      restoreTest?.manifest ??
+      (await operations.verifyBackup(backup, parseKeyFlags(input), createNotePrinter(context)))
     if (await printStructured(restoreTest ?? manifest, output, context)) return 0
 
     const { cluster, at, etcd, versions } = manifest

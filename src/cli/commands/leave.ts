@@ -1,3 +1,4 @@
+import { isDefaultBackupFolder } from '../../config/backup.js'
 import { dryRunFlag, parseGoneFlag } from '../apply-result.js'
 import { promptForClusterName, yesFlag } from '../ask-name.js'
 import { requireClusterFile } from '../cluster-file.js'
@@ -65,6 +66,11 @@ export const leave = defineCommand({
       hostsTable,
       `This deletes the cluster ${cluster.name} with all its data from its members.`,
       'It also deletes its keys on this computer, and the backups that quorate saved there before changes.',
+      ...(cluster.backup && isDefaultBackupFolder(cluster.backup.folder)
+        ? [
+            `The backups in ${cluster.backup.folder} are deleted too. To keep one: quorate backup create ${cluster.name}`,
+          ]
+        : []),
       ...(containerRestarts.length > 0
         ? [
             `Docker containers restart, because your containerd cannot take them over: ${containerRestarts.join(', ')}.`,

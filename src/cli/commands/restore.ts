@@ -46,7 +46,7 @@ export const restore = defineCommand({
     {
       name: 'backup',
       about:
-        'File written by quorate backup create, an etcd snapshot, USER@HOST:FILE or s3://BUCKET/FILE',
+        'A file of quorate backup create, an etcd snapshot, USER@HOST:FILE or s3://BUCKET/FILE; or the name of a cluster, for its latest backup, or of a backup on its control planes',
       required: true,
       completes: 'file',
     },
@@ -54,6 +54,7 @@ export const restore = defineCommand({
   ],
   flags: [yesFlag, ...decryptFlags, goneFlag, ...applyFlags],
   examples: [
+    { run: 'quorate restore prod', comment: 'the latest backup on its control planes' },
     {
       run: 'quorate restore /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
       comment: 'after all machines were lost or reinstalled',

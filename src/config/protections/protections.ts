@@ -1,9 +1,11 @@
 import type { Cluster } from '../../model/cluster.js'
+import { backups } from './backups.js'
 import { encryption } from './encryption.js'
 import { networkPolicies } from './network-policies.js'
 import type { Protection } from './protection.js'
 
 export const protections = {
+  backups,
   encryption,
   networkPolicies,
 } satisfies Record<string, Protection>

@@ -3,6 +3,7 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
 import { parseIniSection } from '../../base/ini.js'
+import { findBucketSettings } from '../backup.js'
 import type { FieldPath, Finding } from '../finding.js'
 import { errorAt, formatConfigPath, warningAt } from '../finding.js'
 import { parseManifestObjects } from '../manifest.js'
@@ -77,8 +78,9 @@ export const backupPossible: Rule = ({ cluster: { backup, hosted, etcd } }) => {
  * machines keep the credentials that they have, so that operators without the file can change the
  * cluster too.
  */
-export const backupCredentials: Rule = ({ cluster: { backup } }) => {
-  if (!backup?.folder.startsWith('s3://')) return []
+export const backupCredentials: Rule = ({ cluster }) => {
+  const backup = findBucketSettings(cluster.backup)
+  if (!backup) return []
 
   const field: FieldPath = ['spec', 'backup', 'credentialsFile']
   const name = formatConfigPath(field)

@@ -8,7 +8,8 @@ export const backupCodes = {
     remedy:
       'pass a file created by age-keygen with --key, a file with the passphrase with --passphrase-file, or a public key (age1...) with --recipient',
     explain: `Backups are encrypted in the age format. Without --recipient or --passphrase-file,
-quorate uses the key of this computer: backup-key.txt in its state directory.
+quorate uses the key of this computer, backup-key.txt in its state directory, and the keys of the
+cluster.
 
 The public key (age1...) encrypts backups and is not secret. The secret key (AGE-SECRET-KEY-...)
 decrypts them.`,
@@ -18,11 +19,21 @@ decrypts them.`,
     title: 'Wrong key for this backup',
     message: 'the key or passphrase cannot decrypt {name}',
     remedy: 'pass the key with which it was created: --key FILE, or --passphrase-file FILE',
-    explain: `Without --key, quorate tries the key of this computer. A backup from another computer
-needs the key of that computer: copy its backup-key.txt and pass it with --key.
+    explain: `Without --key, quorate tries the keys in its state directory: backup-key.txt, and those
+of clusters in backup-keys. While a control plane responds, quorate adopt fetches the key of its
+cluster. Otherwise copy such a file from another computer, and pass it with --key.
 
 Nobody can decrypt a backup without its key. Store a copy of the key separately from the backups and
 the cluster.`,
+    exit: 1,
+  },
+  'Q4123 backup-not-found': {
+    title: 'Backup not found',
+    message: 'there is no file {name}, and {reason}',
+    remedy:
+      'name a file, or a backup from quorate backup list CLUSTER. On a new computer, run quorate adopt HOST first',
+    explain: `With the name of a cluster or of one of its backups, quorate looks on the control planes,
+in spec.backup.folder and in the default directory. That needs only SSH, not the API.`,
     exit: 1,
   },
   'Q4113 backup-damaged': {

@@ -102,7 +102,7 @@ manifests elsewhere. If a static pod is not running, read its log:
   'Q5966 backup-directory-unusable': defineCheckProblem(
     'Backup directory is not usable',
     '{next}',
-    `The share that holds spec.backup.folder is not mounted, does not respond, or is read-only.
+    `spec.backup.folder does not exist, or its share is not mounted, does not respond, or is read-only.
 Scheduled backups fail meanwhile, instead of filling the local disk. A mount is expected if /etc/fstab
 or an enabled unit declares it, or if the last backup was on it.
 

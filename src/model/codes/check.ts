@@ -525,13 +525,12 @@ That line is filtered as in quorate report. To read the whole log:
   ),
   'Q5961 backup-overdue': defineCheckProblem(
     'Backups fail or are overdue',
-    'quorate ssh {machine} -- systemctl start quorate-backup; then run quorate check again',
-    `With spec.backup, the control planes back up the cluster to a directory. This check fails if
-the last attempt failed, or if the newest backup is older than two intervals.
+    '{next}',
+    `The control planes back up the cluster to a directory. This check fails if the last attempt
+failed, if the newest backup is older than two intervals, or if there is none after two hours.
 
 Typical causes:
-  - the directory does not exist, because the network mount is missing
-  - the directory or the disk of the control plane has no free space
+  - the directory or the disk of the control plane has too little free space. Free some, or set spec.backup.folder
   - a backup has a later time than the machines, because a clock is or was wrong. Delete it only if its time is wrong
 
 To investigate:

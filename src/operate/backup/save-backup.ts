@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { type BackupKeys, createEncrypter, ensureLocalBackupKey } from '../../backup/keys.js'
+import { type BackupKeys, createEncrypter } from '../../backup/keys.js'
 import { openBackupLocation, withAbortSignal } from '../../backup/location.js'
 import {
   appliedName,
@@ -35,7 +35,8 @@ import type { Fleet } from '../../machine/fleet.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { packageVersion } from '../../package.js'
-import { exportCAs } from '../../pki/cas.js'
+import { deriveBackupKey, saveBackupKeys } from '../../pki/backup-key.js'
+import { casExist, exportCAs, readCAs } from '../../pki/cas.js'
 import { exportLeaves } from '../../pki/share-leaves.js'
 import { flagFiles } from '../../render/backup.js'
 import { caDigest } from '../../render/identity.js'
@@ -56,9 +57,20 @@ export interface SavedBackup {
   bytes: number
   manifest: Manifest
   ms: number
-  /** Path of the local key, if no other key can decrypt the backup. */
+  /** Path of the local key, if the user has named no key that can decrypt the backup. */
   keyFile?: string
 }
+
+/** The public keys that open every backup of a cluster. An observed cluster has none. */
+const listClusterRecipients = async ({ cluster, state }: Session): Promise<string[]> => {
+  if (cluster.observed || !(await casExist(state.pki))) return []
+
+  await saveBackupKeys(state)
+  const { certificates } = await readCAs(state.pki)
+  return [deriveBackupKey(certificates.ca.key).recipient, ...listOwnerRecipients(cluster)]
+}
+
+const listOwnerRecipients = ({ backup }: Cluster): string[] => (backup ? backup.recipients : [])
 
 /**
  * Saves an encrypted backup to a directory: an etcd snapshot, and the cluster's keys and
@@ -71,7 +83,10 @@ export const saveBackup = async (
   name?: string,
 ): Promise<SavedBackup> => {
   const startedMs = performance.now()
-  const { encrypter, keyFile } = await createEncrypter(keys, getStateRoot())
+  const clusterRecipients = await listClusterRecipients(session)
+  const { encrypter, keyFile } = await createEncrypter(keys, getStateRoot(), clusterRecipients)
+  const hasOwnerKeys = listOwnerRecipients(session.cluster).length > 0
+
   const destination = openBackupLocation(directory)
   await destination.prepare()
 
@@ -92,7 +107,7 @@ export const saveBackup = async (
       bytes,
       manifest,
       ms: performance.now() - startedMs,
-      ...(keyFile ? { keyFile } : {}),
+      ...(keyFile && !hasOwnerKeys ? { keyFile } : {}),
     }
   } finally {
     await rm(snapshotPath, { force: true })
@@ -105,15 +120,11 @@ export const getPreChangeBackupPath = ({ dir }: StateDir, name: string): string 
 
 /**
  * Saves a backup in the state directory, under a name such as `before-v1.37.3`, and returns its
- * path. It replaces a backup with the same name. The local key decrypts it, and so do the keys
- * of scheduled backups.
+ * path. It replaces a backup with the same name.
  */
 export const backupBeforeChange = async (session: Session, name: string): Promise<string> => {
   const path = getPreChangeBackupPath(session.state, name)
-  const localKey = await ensureLocalBackupKey(getStateRoot())
-  const recipients = [localKey.recipient, ...(session.cluster.backup?.recipients ?? [])]
-
-  await saveBackup(session, dirname(path), { recipients }, basename(path))
+  await saveBackup(session, dirname(path), {}, basename(path))
   return path
 }
 

@@ -24,6 +24,7 @@ import { createSshMachine } from '../../machine/ssh-fleet.js'
 import type { Cluster, MachineSpec, SshAccess } from '../../model/cluster.js'
 import { pkiDir } from '../../model/managed-file.js'
 import { problemError } from '../../model/problem.js'
+import { saveBackupKeys } from '../../pki/backup-key.js'
 import {
   adoptCAs,
   caFileNames,
@@ -31,6 +32,7 @@ import {
   generateCaFiles,
   readCertificate,
   replaceCAs,
+  successorFileNames,
 } from '../../pki/cas.js'
 import { openPki } from '../../pki/pki.js'
 import { endOutdatedRotation, isSuccessor, listNamesInRotation } from '../../pki/rotation.js'
@@ -149,6 +151,7 @@ export const adoptFrom = async (
 
   const importState = async (): Promise<AdoptResult> => {
     await copyCAs(machine, state, cluster)
+    await saveBackupKeys(state)
     await copyEncryptionKeys(machine, state, applied ? [cluster, applied.cluster] : [cluster])
     if (cluster.etcd.external) await copyEtcdFiles(machine, state)
     await importLeaves(state.pki, (await machine.read(sharedLeavesPath)) ?? '{}')
@@ -322,6 +325,10 @@ const readCaFiles = async (
 
   const names = caFileNames.filter((name) => !etcd.external || !name.startsWith('etcd/'))
   const files = Object.fromEntries(await Promise.all(names.map(read)))
-  const crossSigned = await machine.read(`${pkiDir}/${crossSignedName}`)
-  return crossSigned === undefined ? files : { ...files, [crossSignedName]: crossSigned }
+  for (const name of successorFileNames) {
+    const text = await machine.read(`${pkiDir}/${name}`)
+    if (text !== undefined) files[name] = text
+  }
+
+  return files
 }

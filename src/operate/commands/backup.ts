@@ -1,29 +1,35 @@
 // The commands that create, list and verify backups.
 
-import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
-import { openBackupLocation, splitBackupPath } from '../../backup/location.js'
-import {
-  type Manifest,
-  parseBackupName,
-  parseVerificationMarkerName,
-} from '../../backup/manifest.js'
+import { existsSync } from 'node:fs'
+import type { BackupKeys } from '../../backup/keys.js'
+import { openBackupLocation } from '../../backup/location.js'
+import type { Manifest } from '../../backup/manifest.js'
 import { detectRawSnapshot } from '../../backup/raw-snapshot.js'
 import { unpackBackup } from '../../backup/unpack.js'
+import type { Emit } from '../../model/event.js'
 import { problemError } from '../../model/problem.js'
 import type { Target } from '../access/cluster-target.js'
-import { findTargetToBackUp, withSession } from '../access/find-target.js'
+import { findTargetToBackUp, isPath, withSession } from '../access/find-target.js'
 import { readMachineOwner, requireOwnership } from '../access/ownership.js'
+import {
+  type BackupRow,
+  createBackupDecrypter,
+  isKnownCluster,
+  listClusterBackups,
+  listLocation,
+  withBackup,
+  withCluster,
+} from '../backup/find-backups.js'
 import { type SavedBackup, saveBackup } from '../backup/save-backup.js'
 import type { CommandOptions } from '../options.js'
 import { listCoordinationHosts } from '../state/applied.js'
-import { getStateRoot } from '../state/state.js'
 
 export interface BackupRequest extends CommandOptions, BackupKeys {
   /** Directory, or `user@host:directory`. */
   to: string
 }
 
-export type { SavedBackup as BackupMade }
+export type { BackupRow, SavedBackup as BackupMade }
 
 /**
  * Saves everything that is needed to create the cluster again in one encrypted file: the etcd data,
@@ -59,46 +65,35 @@ const requireCurrentState = async (target: Target): Promise<void> => {
   await requireOwnership(target)
 }
 
-export interface BackupRow {
-  name: string
-  cluster: string
-  at: string
-  bytes: number
-  /** When it was last restored as a test, ISO 8601. */
-  provenAt?: string
-}
-
 /**
- * Lists the backups in a directory, newest first. Needs no key, because it reads only their names.
+ * Lists backups, newest first. `from` is a directory, or the file or name of a cluster. If a
+ * directory is named after a cluster, it counts only if it has backups.
  */
-export const listBackups = async (from: string): Promise<BackupRow[]> => {
-  const files = await openBackupLocation(from).list()
-  const restoreTests = files.flatMap(({ name }) => parseVerificationMarkerName(name) ?? [])
-  const testTimes = new Map(restoreTests.map(({ backup, at }) => [backup, at]))
+export const listBackups = async (from: string, emit: Emit = () => {}): Promise<BackupRow[]> => {
+  const isCluster = isPath(from) || isKnownCluster(from)
+  const isDirectory = !isCluster || (existsSync(from) && !isPath(from))
+  const rows = isDirectory ? await listLocation(openBackupLocation(from)) : []
+  if (rows.length > 0 || !isCluster) return rows
 
-  const rows: BackupRow[] = []
-  for (const { name, bytes } of files) {
-    const nameParts = parseBackupName(name)
-    if (!nameParts) continue
-
-    const provenAt = testTimes.get(name)
-    rows.push({ name, bytes, ...nameParts, ...(provenAt ? { provenAt } : {}) })
-  }
-
-  return rows.sort((a, b) => b.at.localeCompare(a.at) || a.name.localeCompare(b.name))
+  const backups = await withCluster(from, emit, (target) => listClusterBackups(target, emit))
+  return backups.map(({ row }) => row)
 }
 
 /** Reads a complete backup and verifies the digest of every file. */
-export const verifyBackup = async (backup: string, keys: BackupKeys): Promise<Manifest> => {
-  const { place: location, name } = splitBackupPath(backup)
-  const { isRaw, content } = await detectRawSnapshot(location.read(name))
-  try {
-    if (isRaw) throw problemError('snapshot-is-no-backup', { name: backup })
+export const verifyBackup = (
+  backup: string,
+  keys: BackupKeys,
+  emit: Emit = () => {},
+): Promise<Manifest> =>
+  withBackup(backup, emit, async ({ location, name }) => {
+    const { isRaw, content } = await detectRawSnapshot(location.read(name))
+    try {
+      if (isRaw) throw problemError('snapshot-is-no-backup', { name: backup })
 
-    const decrypter = await createDecrypter(keys, getStateRoot())
-    const { manifest } = await unpackBackup(content, decrypter, { name })
-    return manifest
-  } finally {
-    await content.return(undefined)
-  }
-}
+      const decrypter = await createBackupDecrypter(name, keys)
+      const { manifest } = await unpackBackup(content, decrypter, { name })
+      return manifest
+    } finally {
+      await content.return(undefined)
+    }
+  })

@@ -3,8 +3,8 @@
 
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type BackupKeys, createDecrypter } from '../../backup/keys.js'
-import { splitBackupPath, withAbortSignal } from '../../backup/location.js'
+import type { BackupKeys } from '../../backup/keys.js'
+import { withAbortSignal } from '../../backup/location.js'
 import { casDir, type Manifest, snapshotName } from '../../backup/manifest.js'
 import { detectRawSnapshot } from '../../backup/raw-snapshot.js'
 import { shrinkSnapshot } from '../../backup/shrink.js'
@@ -21,6 +21,7 @@ import { isSuccessor } from '../../pki/rotation.js'
 import { getEtcdQuotaBytes } from '../../render/etcd.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { findTargetToBackUp, withSession } from '../access/find-target.js'
+import { createBackupDecrypter, type FoundBackup, withBackup } from '../backup/find-backups.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
 import { requirePreviousMachinesGone } from '../reconcile/machines/previous-machines.js'
 import { describeChange, readApplied, readIntended } from '../state/applied.js'
@@ -44,7 +45,7 @@ import {
  */
 export interface OpenBackup {
   name: string
-  /** Its location, as the user named it. */
+  /** Its location as the user named it, or its name if it is on a control plane. */
   from: string
   manifest: Manifest
   cluster: string
@@ -92,13 +93,19 @@ interface TargetResolver {
 }
 
 /** Like `openBackup`, but the caller chooses the target, and the snapshot is not shrunk. */
-export const openBackupWith = async (
+export const openBackupWith = (
   backup: string,
+  options: SnapshotOptions & BackupKeys,
+  resolver: TargetResolver,
+): Promise<OpenBackup> =>
+  withBackup(backup, options.emit, (found) => openFoundBackup(found, options, resolver))
+
+const openFoundBackup = async (
+  { location, name, from }: FoundBackup,
   options: SnapshotOptions & BackupKeys,
   resolver: TargetResolver,
 ): Promise<OpenBackup> => {
   const { emit, signal } = options
-  const { place: location, name } = splitBackupPath(backup)
 
   const snapshotPath = generateTempPath(join(getStateRoot(), 'restore'))
   await mkdir(getStateRoot(), { recursive: true, mode: 0o700 })
@@ -110,8 +117,8 @@ export const openBackupWith = async (
   try {
     const snapshotTarget = isRaw ? await resolver.forSnapshot() : undefined
     const contents = snapshotTarget
-      ? await unpackSnapshot(content, { from: backup, name, snapshotPath }, snapshotTarget, options)
-      : await unpackBackup(content, await createDecrypter(options, getStateRoot()), {
+      ? await unpackSnapshot(content, { from, name, snapshotPath }, snapshotTarget, options)
+      : await unpackBackup(content, await createBackupDecrypter(name, options), {
           name,
           snapshotPath,
         })
@@ -142,7 +149,7 @@ export const openBackupWith = async (
     const currentData = localCAs && (await readCurrentData(target, { emit, signal }))
     return {
       name,
-      from: backup,
+      from,
       manifest,
       cluster: cluster.name,
       target,

@@ -5,7 +5,6 @@ import { existsSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { compareContent } from '../../backup/compare-content.js'
 import type { BackupKeys } from '../../backup/keys.js'
-import { splitBackupPath } from '../../backup/location.js'
 import {
   type Manifest,
   parseVerificationMarkerName,
@@ -17,6 +16,7 @@ import { labPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
+import { withBackup } from '../backup/find-backups.js'
 import type { ApplyOptions } from '../options.js'
 import type { Provisioner } from '../provider/provider.js'
 import { getBackupCluster } from '../state/saved-cluster.js'
@@ -44,15 +44,19 @@ const recordSuccessfulTest = async (
   at: string,
   emit: ApplyOptions['emit'],
 ): Promise<void> => {
-  const { place: location, name } = splitBackupPath(backup)
   try {
-    const files = await location.list()
-    const oldMarkers = files.filter(
-      (file) => parseVerificationMarkerName(file.name)?.backup === name,
-    )
+    await withBackup(backup, emit, async ({ location, name }) => {
+      const files = await location.list()
+      const oldMarkers = files.filter(
+        (file) => parseVerificationMarkerName(file.name)?.backup === name,
+      )
 
-    await location.write(verificationMarkerName(name, at), Readable.from([Buffer.from(`${at}\n`)]))
-    for (const marker of oldMarkers) await location.remove(marker.name)
+      await location.write(
+        verificationMarkerName(name, at),
+        Readable.from([Buffer.from(`${at}\n`)]),
+      )
+      for (const marker of oldMarkers) await location.remove(marker.name)
+    })
   } catch (error) {
     const text = `the successful test is not recorded beside the backup: ${describeError(error)}`
     emit({ type: 'note', level: 'warning', text })
@@ -61,7 +65,8 @@ const recordSuccessfulTest = async (
 
 /**
  * The same cluster in a separate lab. It does not share anything with the real cluster, which can
- * also be a lab on this computer. It pulls nothing, so it needs no registry or proxy password.
+ * also be a lab on this computer. It pulls nothing, so it needs no registry or proxy password,
+ * and adds nothing to the backups of the real cluster.
  */
 const toTestLab = ({
   registries: _registries,
@@ -70,6 +75,7 @@ const toTestLab = ({
   ...cluster
 }: Cluster): Cluster => ({
   ...cluster,
+  backup: false,
   // `keep` lists what an adopted cluster retains from kubeadm. The lab retains only the Corefile.
   ...(keep?.corefile ? { keep: { corefile: true } } : {}),
   // Truncated so that the name has at most 63 characters.
@@ -124,7 +130,7 @@ export const testBackupRestore = async (
     }
 
     const at = new Date().toISOString()
-    await recordSuccessfulTest(backup, at, options.emit)
+    await recordSuccessfulTest(openedBackup.from, at, options.emit)
     return { manifest, checks: checks.length, ms, at }
   } finally {
     await openedBackup.discard()

@@ -22,6 +22,7 @@ export interface Conditions {
 }
 
 export const conditions: Record<ProtectionName, Conditions> = {
+  backups: {},
   encryption: {
     findObstacle: findEncryptionObstacle,
   },

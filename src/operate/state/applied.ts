@@ -22,6 +22,7 @@ import {
   type MachineSpec,
 } from '../../model/cluster.js'
 import type { FileSpec } from '../../model/managed-file.js'
+import { saveBackupKeys } from '../../pki/backup-key.js'
 import { casDigest } from '../../pki/cas.js'
 import { readUnfinishedRotation } from '../../pki/rotation.js'
 import { exportLeaves } from '../../pki/share-leaves.js'
@@ -316,7 +317,9 @@ const renderRecordFile = (path: string, change: ChangeRecord): FileSpec => ({
  * it has added are still known. Applying the same file again is not a change.
  */
 export const recordIntended = async (context: RecordingContext): Promise<void> => {
-  const { state } = context
+  const { cluster, state } = context
+  if (cluster.backup) await saveBackupKeys(state)
+
   const [lastApplied, unfinished, content] = await Promise.all([
     readApplied(state),
     readIntended(state),

@@ -22,6 +22,8 @@ export interface StateDir {
   images: string
   /** Exists if the cluster keeps the SSH defaults of the first release. */
   rootLogin: string
+  /** The keys of its backups. They are outside `dir`, so that they outlast the cluster. */
+  backupKeys: string
 }
 
 /**
@@ -49,6 +51,7 @@ export const buildStatePaths = (
     served: join(dir, 'served'),
     images: providerName === 'lab' ? labPaths(root, cluster).images : join(dir, 'images'),
     rootLogin: join(dir, 'root-login'),
+    backupKeys: join(root, 'backup-keys', `${providerName}-${cluster}.txt`),
   }
 }
 

@@ -58,7 +58,7 @@ const unit = (text: string): string => `[Service]\nExecStart=/usr/local/bin/${te
 /** Runs the scripts for real, with scratch directories mounted over those that they change. */
 describe.runIf(mayMount())('a host that a cluster leaves', () => {
   let dir = ''
-  const directories = ['etc', 'var/lib', 'usr/local', 'opt', 'run']
+  const directories = ['etc', 'var/lib', 'var/backups', 'usr/local', 'opt', 'run']
   const scratchPath = (path: string): string => join(dir, path)
 
   const write = (path: string, text: string, mode = 0o644): void => {

@@ -5,8 +5,6 @@ import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import {
-  ageGroup,
-  archiveGroups,
   baseGroups,
   type CommandGroup,
   formatPackageLines,
@@ -40,13 +38,12 @@ const listRequiredGroups = (cluster: Cluster, machine: MachineSpec): CommandGrou
     ...baseGroups,
     ...(getProxyKind(cluster) === 'nginx' ? [nginxGroup] : []),
     ...(vipManager ? [toCommandGroup(vipManager)] : []),
-    ...(cluster.backup ? [ageGroup] : []),
   ]
 }
 
 /** Lists the binaries that a machine uses, and gets from packages if it does not have them. */
 export const listPackagedBinaries = (cluster: Cluster, machine: MachineSpec): string[] =>
-  listCommands([...listRequiredGroups(cluster, machine), ...(cluster.backup ? archiveGroups : [])])
+  listCommands(listRequiredGroups(cluster, machine))
 
 /**
  * Kernel settings that render/sysctl.ts and the kubelet can change. Their original values are
@@ -117,6 +114,8 @@ export const installPackages = async (
   })
   const installScript = packageScript('install/packages.sh', {
     wanted: formatPackageLines(listRequiredGroups(cluster, spec)),
+    // Without age, a slower script encrypts the backups.
+    optional: cluster.backup && spec.roles.includes('control-plane') ? 'age' : '',
     archive,
   })
 
