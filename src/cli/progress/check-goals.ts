@@ -8,6 +8,7 @@ const goals: Readonly<Record<string, string>> = {
   'balancer/same-config': 'the load balancers to have the same configuration',
   'cluster/addons': 'the add-ons to become ready',
   'cluster/extensions': 'the aggregated APIs to become available',
+  'cluster/network-policies': 'the nodes to enforce NetworkPolicies',
   'control-plane/ready': 'the API servers to become ready',
   'control-plane/versions': 'the API servers to report their version',
   'dns/budget': 'the PodDisruptionBudget of CoreDNS',
