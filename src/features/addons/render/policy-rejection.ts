@@ -40,7 +40,7 @@ const admissionPolicy: KubernetesObject = {
   },
 }
 
-const binding: KubernetesObject = {
+export const rejectionBinding: KubernetesObject = {
   apiVersion: admissionPolicy.apiVersion,
   kind: 'ValidatingAdmissionPolicyBinding',
   metadata: { name: rejectionName },
@@ -50,5 +50,5 @@ const binding: KubernetesObject = {
 /** Lets the API refuse the NetworkPolicies that nothing would enforce. It needs no pod. */
 export const policyRejection: Addon = {
   isOn: ({ addons }) => addons?.networkPolicies === 'reject',
-  objects: () => [admissionPolicy, binding],
+  objects: () => [admissionPolicy, rejectionBinding],
 }

@@ -20,7 +20,7 @@ import { listUnfinishedSteps } from '../../../steps/unfinished-steps.js'
 import { listUserPolicies } from '../observe.js'
 import { isEnforcer, policyEnforcer, policyRules } from '../render/network-policies.js'
 import { renderDnsExemptions } from '../render/policy-exemptions.js'
-import { rejectionName } from '../render/policy-rejection.js'
+import { rejectionBinding, rejectionName } from '../render/policy-rejection.js'
 import { readManifests } from './desired.js'
 import { getAddonTimeoutSeconds } from './timeout.js'
 
@@ -78,14 +78,23 @@ const isAdmissionCurrent = async (client: KubernetesClient, cluster: Cluster): P
 
 const admissionTimeoutMs = 15_000
 
-/** Waits until a new or a removed rejection of policies has taken effect. */
-export const waitForPolicyAdmission = async (
+/**
+ * Waits until the rejection of policies has begun or ended. It cannot end by pruning, because that
+ * requires that the API accepts all manifests and charts, with their policies.
+ */
+export const updatePolicyAdmission = async (
   ctx: StepContext,
   previous: readonly KubernetesObject[],
 ): Promise<void> => {
   const { cluster, signal } = ctx
   const wasRejecting = previous.some(({ metadata }) => metadata.name === rejectionName)
   if (!wasRejecting && cluster.addons?.networkPolicies !== 'reject') return
+
+  if (wasRejecting) {
+    await queryApiServer(ctx, async (client) =>
+      client.delete(await client.getObjectPath(rejectionBinding)),
+    )
+  }
 
   const waitsFor = `the API to ${wasRejecting ? 'accept' : 'reject'} NetworkPolicies`
   await until<unknown>(

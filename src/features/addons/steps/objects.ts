@@ -67,6 +67,8 @@ export interface AddonObjectSet {
   ): Promise<Loss[]>
   /** Whether the step goes on although this object is not ready. */
   mayStayUnready?: MayStayUnready
+  /** Runs when the objects are ready, and the `previous` ones still exist. */
+  beforePruning?(ctx: StepContext, previous: readonly KubernetesObject[]): Promise<void>
   /**
    * Removes what previous objects have left on the nodes. They are still recorded then, so an
    * interrupted run continues.
@@ -351,6 +353,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     await waitForReady(ctx, results, trackJobRun, set.mayStayUnready).finally(
       () => results.some(isJob) && saveProgress(),
     )
+    await set.beforePruning?.(ctx, previous)
     if (previous.length > 0) await prune(ctx, set)
     await set.cleanUp?.(ctx, previous)
 

@@ -10,7 +10,7 @@ import {
   findPolicyLosses,
   isHeldByLostNode,
   removePolicyRules,
-  waitForPolicyAdmission,
+  updatePolicyAdmission,
 } from './network-policies.js'
 import { type AddonObjectSet, createObjectSetWork } from './objects.js'
 
@@ -41,10 +41,8 @@ const builtIn: AddonObjectSet = {
   name: 'built-in',
   findLossesFromAdding: findPolicyLosses,
   mayStayUnready: isHeldByLostNode,
-  cleanUp: async (ctx, previous) => {
-    await removePolicyRules(ctx, previous)
-    await waitForPolicyAdmission(ctx, previous)
-  },
+  beforePruning: updatePolicyAdmission,
+  cleanUp: removePolicyRules,
   objects: async ({ cluster, reissuedCaCertificates = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) =>
       reissuedCaCertificates.length > 0 ? withCaAnnotation(object, reissuedCaCertificates) : object,

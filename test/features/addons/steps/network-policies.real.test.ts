@@ -82,6 +82,11 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('NetworkPolicies in a real 
     etcd = await EtcdCluster.start(etcdBinary(), 1)
     server = await ApiServer.start(apiServerBinary(), etcd)
     await server.client.create(objects.namespace('quorate-system'))
+    await server.client.create({
+      apiVersion: 'v1',
+      kind: 'ServiceAccount',
+      metadata: { name: 'default', namespace: 'default' },
+    })
     await server.client.create(lostNode)
   }, 180_000)
 
@@ -207,7 +212,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('NetworkPolicies in a real 
     })
 
     const ownEnforcer = {
-      ...objects.deployment('web'),
+      ...objects.deployment,
       kind: 'DaemonSet',
       metadata: policyEnforcer.metadata,
     }
