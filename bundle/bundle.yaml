@@ -199,8 +199,8 @@ images:
 - { reference: "quay.io/metallb/controller:v0.15.2", program: metallb-controller, path: /controller, entrypoint: [/controller], only: metallb }
 - { reference: "quay.io/metallb/speaker:v0.15.2", program: metallb-speaker, path: /speaker, entrypoint: [/speaker], only: metallb }
 - { reference: "registry.k8s.io/metrics-server/metrics-server:v0.8.1", program: metrics-server, path: /metrics-server, entrypoint: [/metrics-server], only: metrics-server }
-# Its helper pods use the same image, and run shell scripts.
-- { reference: "docker.io/rancher/local-path-provisioner:v0.0.37", program: local-path-provisioner, path: /usr/bin/local-path-provisioner, debian: [/bin/sh, /bin/mkdir, /bin/rm], packages: [dash, coreutils], only: local-path }
+# Its helper pods and its sidecar use the same image, and run shell scripts.
+- { reference: "docker.io/rancher/local-path-provisioner:v0.0.37", program: local-path-provisioner, path: /usr/bin/local-path-provisioner, debian: [/bin/sh, /bin/mkdir, /bin/rm, /bin/sleep, /usr/bin/curl], packages: [dash, coreutils, curl], only: local-path }
 # Its probes run nft in a shell.
 - { reference: "registry.k8s.io/networking/kube-network-policies:v0.8.0", program: kube-network-policies, path: /bin/netpol, debian: [/bin/sh, /usr/sbin/nft], packages: [dash, nftables], only: network-policies }
 

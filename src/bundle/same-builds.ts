@@ -1,6 +1,6 @@
 import { memo } from '../base/memo.js'
 import { optionalPartNames } from './bundle-spec.js'
-import { pinsDir, readPins, selectPins } from './pins.js'
+import { type Pins, pinsDir, readPins, selectPins } from './pins.js'
 import { contentKey } from './ready.js'
 import { sameBinariesAs } from './same-binaries.js'
 
@@ -10,6 +10,16 @@ const listSubsets = (names: readonly string[]): string[][] =>
     [[]],
   )
 
+/** Up to release 0.4.0, the image of local-path-provisioner had fewer commands. */
+const withEarlierImages = (pins: Pins): Pins => ({
+  ...pins,
+  images: pins.images.map((image) =>
+    image.only === 'local-path'
+      ? { ...image, debian: ['/bin/sh', '/bin/mkdir', '/bin/rm'], packages: ['dash', 'coreutils'] }
+      : image,
+  ),
+})
+
 /**
  * The digests of all bundles for this version that share the same core binaries. They differ only
  * in optional parts or image tags.
@@ -17,8 +27,10 @@ const listSubsets = (names: readonly string[]): string[][] =>
 export const digestsWithSameBuilds = memo(async (kubernetesVersion: string): Promise<string[]> => {
   const pins = await readPins(kubernetesVersion)
   const digests = await Promise.all(
-    listSubsets(optionalPartNames).map((optional) =>
-      contentKey(selectPins(pins, { optional }), pinsDir),
+    listSubsets(optionalPartNames).flatMap((optional) =>
+      (optional.includes('local-path') ? [pins, withEarlierImages(pins)] : [pins]).map((variant) =>
+        contentKey(selectPins(variant, { optional }), pinsDir),
+      ),
     ),
   )
 

@@ -4,7 +4,11 @@ import type { KubernetesObject } from '../model/kubernetes-object.js'
 import type { NodeSelector } from './kubernetes-selector.js'
 
 export interface PersistentVolumeClaim extends KubernetesObject {
-  spec?: { volumeName?: string; accessModes?: string[] }
+  spec?: {
+    volumeName?: string
+    accessModes?: string[]
+    resources?: { requests?: { storage?: string } }
+  }
 }
 
 export interface PersistentVolume extends KubernetesObject {
@@ -12,11 +16,15 @@ export interface PersistentVolume extends KubernetesObject {
     accessModes?: string[]
     nodeAffinity?: { required?: NodeSelector }
     csi?: { driver: string }
-    local?: object
+    storageClassName?: string
+    persistentVolumeReclaimPolicy?: string
+    claimRef?: { namespace: string; name: string; uid?: string }
+    local?: { path: string }
     hostPath?: { path: string }
     iscsi?: object
     fc?: object
   }
+  status?: { phase?: string; lastPhaseTransitionTime?: string }
 }
 
 export interface VolumeAttachment extends KubernetesObject {

@@ -210,6 +210,8 @@ export class KubernetesClient {
     options: CallOptions & {
       graceMs?: number
       propagation?: 'Foreground' | 'Background' | 'Orphan'
+      /** The server answers with a conflict if the object has another resourceVersion. */
+      ifVersion?: string | undefined
     } = {},
   ): Promise<boolean> {
     const response = await this.raw('DELETE', path, {
@@ -218,6 +220,7 @@ export class KubernetesClient {
         kind: 'DeleteOptions',
         apiVersion: 'v1',
         propagationPolicy: options.propagation ?? 'Background',
+        ...(options.ifVersion ? { preconditions: { resourceVersion: options.ifVersion } } : {}),
         ...(options.graceMs === undefined
           ? {}
           : { gracePeriodSeconds: Math.ceil(options.graceMs / 1000) }),

@@ -74,7 +74,9 @@ export const { inspectSurvivingEtcdData, recover } = loadOnCall(
 )
 export const { restore } = loadOnCall(() => import('./commands/restore.js'))
 export const { planRotation, rotateCAs } = loadOnCall(() => import('./commands/rotate-ca.js'))
-export const { listSetAside, pruneSetAside } = loadOnCall(() => import('./commands/set-aside.js'))
+export const { listSetAside, pruneSetAside, pruneVolumes } = loadOnCall(
+  () => import('./commands/set-aside.js'),
+)
 export const { ssh } = loadOnCall(() => import('./commands/ssh.js'))
 export const { check, status } = loadOnCall(() => import('./commands/status.js'))
 export const { testBackupRestore } = loadOnCall(() => import('./commands/test-restore.js'))

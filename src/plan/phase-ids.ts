@@ -5,6 +5,7 @@ export const phaseIds = [
   'addons/charts',
   'addons/manifests',
   'addons/replaced',
+  'addons/volumes',
   'backup/etcd',
   'backup/save',
   'balancer/external',

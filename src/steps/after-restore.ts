@@ -6,6 +6,7 @@ import { getLeasesPath, type Lease } from '../client/kubernetes-lease.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
+import { findVolumesAgain } from '../features/addons/steps/restored-volumes.js'
 import { controlPlanes, nodes } from '../model/cluster.js'
 import type { StepContext } from './context.js'
 
@@ -119,4 +120,5 @@ export const reconcileAfterRestore = async (
   await queryApiServer(ctx, (client) => warnAboutAttachedVolumes(ctx, client))
 
   await restartWorkerKubelets(ctx, skippedMachines)
+  await findVolumesAgain(ctx, skippedMachines)
 }

@@ -44,7 +44,13 @@ const startMirror = async (arch: string, tools: string[]) => {
   const binaries = Object.fromEntries(names.map((name) => [name, join(dir, name)]))
   const bases = {
     kubernetes: buildLayer('usr/local/bin/kube-proxy', ...tools),
-    agnhost: buildLayer('usr/bin/sh', 'usr/bin/mkdir', 'usr/bin/rm'),
+    agnhost: buildLayer(
+      'usr/bin/sh',
+      'usr/bin/mkdir',
+      'usr/bin/rm',
+      'usr/bin/sleep',
+      'usr/bin/curl',
+    ),
   }
 
   const { files, pinsDir } = await buildReleaseMirror(

@@ -45,6 +45,7 @@ const results: Record<string, unknown> = {
     plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] },
   },
   listSetAside: {
+    volumes: [{ name: 'given', claim: 'shop/data', machine: 'w-1', path: '/v' }],
     cluster: 'demo',
     items: [
       { machine: 'w-1', path: '/a', kind: 'files', sizeBytes: 1, since: '2026-12-24T10:00:00Z' },

@@ -37,7 +37,7 @@ const completeFile = renderInitialClusterFile({
   )
   .replace(
     '  dns:',
-    '  addons: { metricsServer: true, localStorage: true, networkPolicies: true, timeoutSeconds: 60 }\n  dns:',
+    '  addons: { metricsServer: true, localStorage: true, volumeReclaimPolicy: Delete, networkPolicies: true, timeoutSeconds: 60 }\n  dns:',
   )
   .replace(
     'dns: { replicas: 2 }',

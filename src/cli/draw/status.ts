@@ -14,6 +14,7 @@ import {
 } from './checks.js'
 import { formatMachineList, maxMachineNames } from './differences.js'
 import { buildMarks, type Mark } from './marks.js'
+import { renderReleasedVolumes } from './released-volumes.js'
 import { drawTopology, type Style } from './topology.js'
 
 export interface StatusReport {
@@ -111,6 +112,7 @@ const renderFindings = (status: StatusReport, style: Style): string[] => {
     ...(cluster.observed ? [] : renderFenceHints(status)),
     ...(backup ? [`  scheduled backups: ${backup.evidence}`] : []),
     ...renderSetAside(status),
+    ...renderReleasedVolumes(status.setAside?.volumes ?? [], style),
   ]
 }
 

@@ -181,6 +181,7 @@ export const actionsByStage = {
   },
   addons: {
     'addons/built-in': install('the built-in add-ons'),
+    'addons/volumes': configure('the directory of the local volumes'),
     'addons/manifests': apply('your manifests'),
     'addons/charts': install('your charts'),
   },

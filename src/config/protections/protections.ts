@@ -3,11 +3,13 @@ import { backups } from './backups.js'
 import { encryption } from './encryption.js'
 import { networkPolicies } from './network-policies.js'
 import type { Protection } from './protection.js'
+import { volumeRetention } from './volume-retention.js'
 
 export const protections = {
   backups,
   encryption,
   networkPolicies,
+  volumeRetention,
 } satisfies Record<string, Protection>
 
 export type ProtectionName = keyof typeof protections

@@ -1,4 +1,5 @@
-import { all, phase, type Stage } from '../../plan/phases.js'
+import { nodes } from '../../model/cluster.js'
+import { all, phase, type Stage, same } from '../../plan/phases.js'
 
 /** An add-on can be the network plugin, so it waits neither for Ready nodes nor for checks. */
 const apiPrerequisites = [
@@ -24,6 +25,13 @@ export const addonStage: Stage = {
       all('cluster/objects'),
       all('cluster/nodes'),
     ]),
+    phase(
+      'addons/volumes',
+      'the users of the host cannot read local volumes',
+      nodes,
+      [same('machines/configure')],
+      { applies: ({ addons }) => addons?.localStorage === true },
+    ),
     phase('addons/manifests', 'your manifests are applied and ready', 'cluster', apiPrerequisites),
     phase('addons/charts', 'your charts are installed and ready', 'cluster', apiPrerequisites),
   ],

@@ -51,6 +51,36 @@ If another Service has the node port or the cluster IP of a Service, for example
 quorate names it, and leaves the workloads of these add-ons as they are.`,
     exit: 1,
   },
+  'Q4555 volume-not-released': {
+    title: 'The volume is not released',
+    message: 'the volume {name} was not deleted: {reason}',
+    remedy: 'see which volumes are released: quorate set-aside list',
+    explain: `quorate deletes a local volume only while no claim has it or asks for it, and no
+process has mounted its directory. It tests that again immediately before the deletion.`,
+    exit: 1,
+  },
+  'Q4556 released-volume-leaves': {
+    title: 'Released volume on a machine that is being removed',
+    message: 'the data of the deleted claim {claim} exists only on {node}, in the volume {name}',
+    remedy:
+      'copy the data if you need it, and delete the volume (quorate set-aside prune --volume {name}), or add --accept-loss',
+    explain: `A local volume keeps its data when its claim is deleted, in case that was a mistake.
+The data leaves the cluster with the machine. Nothing was changed.`,
+    exit: 1,
+  },
+  'Q4557 volume-not-restored': {
+    title: 'A restored volume has no data',
+    message: '{evidence}',
+    remedy:
+      'stop the application, and copy its data into that directory from your own backup. To start without the data, delete the claim and its pods',
+    explain: `The cluster is restored. Its backup has the objects of applications, but not the
+content of their volumes. A local volume loses its directory with its machine, when it is pruned, or
+when its claim is deleted under the reclaim policy Delete.
+
+A pod waits until the directory of a \`local\` volume exists again. Kubernetes replaces that of a
+\`hostPath\` volume with an empty one.`,
+    exit: 4,
+  },
   'Q4541 addon-not-ready': {
     title: 'An add-on did not become ready',
     message: 'not ready after {seconds} s: {reasons}',

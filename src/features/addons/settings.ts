@@ -96,6 +96,14 @@ export const addonSettings = {
           default: false,
         })
         .optional(),
+      volumeReclaimPolicy: z
+        .enum(['Retain', 'Delete'])
+        .meta({
+          description:
+            'Whether a volume of `localStorage` keeps its data when its claim is deleted. `Delete` applies only to new volumes.',
+          default: 'Retain',
+        })
+        .optional(),
       networkPolicies: z
         .union([z.boolean(), z.literal('reject')])
         .meta({

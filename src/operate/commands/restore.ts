@@ -19,6 +19,8 @@ import {
   buildRestoreWork,
   type OnRestoreStage,
 } from '../../steps/restore.js'
+import { withSession } from '../access/find-target.js'
+import { checkRestoredApplications } from '../backup/restored-applications.js'
 import { restoreSecretFiles } from '../backup/restored-files.js'
 import { recordRestore } from '../backup/unfinished-restore.js'
 import { findUnreachableOptionalHosts } from '../backup/unreachable-hosts.js'
@@ -84,7 +86,7 @@ const listFlagFiles = ({ target, contents }: OpenBackup): FlagFile[] => {
  * `typedName` is the cluster name that the user typed. Nothing is stopped before all machines have
  * the data. After an interruption, run it again; if all machines had already stopped, `apply` also
  * resumes it. The add-ons stay as in the backup. A test restore is deleted afterwards, so its
- * add-ons are not compared with the files.
+ * add-ons are not compared with the files, and its applications are not awaited.
  */
 export const restore = async (
   backup: OpenBackup,
@@ -127,14 +129,19 @@ export const restore = async (
 
   const run: Command<ApplyResult, ApplyOptions>['run'] = async (context, plan) => {
     const scope = await buildScope(context)
+    const startedMs = Date.now()
     const result = await runRounds(context, scope, plan)
     for (const name of scope.absent) {
       const text =
         'was left out, because it does not respond. When it runs again, reboot it and run quorate apply'
       options.emit({ type: 'note', level: 'warning', text, machine: name })
     }
+    if (isTestRestore) return result
 
-    return result
+    const lostVolumes = await withSession(context.target, context.options, ({ ctx }) =>
+      checkRestoredApplications(ctx, scope.absent, startedMs),
+    )
+    return { ...result, checks: [...result.checks, ...lostVolumes] }
   }
 
   const command: Command<ApplyResult, ApplyOptions> = {

@@ -1,11 +1,17 @@
 // `quorate set-aside list` and `prune`. Instead of deleting old etcd data or overwritten files,
-// quorate "sets them aside": it moves them to another directory on the same machine.
+// quorate "sets them aside": it moves them to another directory on the same machine. Released local
+// volumes are listed with them, but are deleted only by name.
 
 import { describeError } from '../../base/describe-error.js'
+import { searchReleasedVolumes } from '../../features/addons/operate/released-volumes.js'
+import {
+  deleteReleasedVolume,
+  type ReleasedVolume,
+} from '../../features/addons/steps/released-volumes.js'
 import type { Machine } from '../../machine/machine.js'
 import { listSetAsideFiles, type SetAside } from '../../observe/set-aside.js'
 import type { StepStatus } from '../../steps/step.js'
-import { findMaintenanceTarget, findRunningTarget } from '../access/find-target.js'
+import { findMaintenanceTarget, withReadOnlySession, withSession } from '../access/find-target.js'
 import type { ChangeContext } from '../change/context.js'
 import { createSingleStepCommand, requestedStatus } from '../change/listed-steps.js'
 import { runChange } from '../change/path.js'
@@ -14,28 +20,43 @@ import type { ChangeOptions, CommandOptions } from '../options.js'
 export interface SetAsideList {
   cluster: string
   items: SetAside[]
-  /** Machines that could not be queried. */
+  volumes: ReleasedVolume[]
+  /** Machines that could not be queried, and `the API`. */
   unknown: { machine: string; reason: string }[]
 }
 
-/** What is set aside on the machines of a cluster. Changes nothing. */
-export const listSetAside = async (
-  file: string | undefined,
-  { emit }: CommandOptions,
-): Promise<SetAsideList> => {
-  const { cluster, fleet } = await findRunningTarget(file, emit)
-  const failures: SetAsideList['unknown'] = []
-  const queries = cluster.machines.map(({ name }) =>
-    listSetAsideFiles(fleet.machine(name)).catch((error: unknown) => {
-      failures.push({ machine: name, reason: describeError(error) })
-      return []
-    }),
+/** Names a machine once, even if both queries have failed. */
+export const withVolumes = (
+  files: Pick<SetAsideList, 'items' | 'unknown'>,
+  { volumes, unknown }: Pick<SetAsideList, 'volumes' | 'unknown'>,
+): Omit<SetAsideList, 'cluster'> => {
+  const otherFailures = unknown.filter(
+    ({ machine }) => !files.unknown.some((failure) => failure.machine === machine),
   )
 
-  const items = (await Promise.all(queries)).flat()
-  await fleet.close()
-  return { cluster: cluster.name, items, unknown: failures }
+  return { items: files.items, volumes, unknown: [...files.unknown, ...otherFailures] }
 }
+
+/** What is set aside on the machines of a cluster. Changes nothing. */
+export const listSetAside = (
+  file: string | undefined,
+  options: CommandOptions,
+): Promise<SetAsideList> =>
+  withReadOnlySession(file, options, async ({ cluster, fleet, ctx }) => {
+    const failures: SetAsideList['unknown'] = []
+    const queries = cluster.machines.map(({ name }) =>
+      listSetAsideFiles(fleet.machine(name)).catch((error: unknown) => {
+        failures.push({ machine: name, reason: describeError(error) })
+        return []
+      }),
+    )
+
+    const [items, released] = await Promise.all([Promise.all(queries), searchReleasedVolumes(ctx)])
+    return {
+      cluster: cluster.name,
+      ...withVolumes({ items: items.flat(), unknown: failures }, released),
+    }
+  })
 
 const pruneMachine = async (
   machine: Machine,
@@ -52,29 +73,15 @@ const pruneMachine = async (
   return items
 }
 
-/**
- * Deletes the given items if they are still set aside, and returns what it deleted. A host's
- * original files stay, because `leave` restores them. `typedName` is the cluster name that the user
- * typed. Throws name-not-confirmed.
- */
-export const pruneSetAside = async (
+/** Runs a deletion that needs the name of the cluster. */
+const runPrune = async <Item>(
   file: string | undefined,
   items: readonly Pick<SetAside, 'machine' | 'path'>[],
   typedName: string | undefined,
   options: ChangeOptions,
-): Promise<SetAside[]> => {
+  run: (context: ChangeContext) => Promise<Item[]>,
+): Promise<Item[]> => {
   const target = await findMaintenanceTarget(file, options.emit)
-
-  const run = async ({ target: { fleet } }: ChangeContext): Promise<SetAside[]> => {
-    const deletedItems: SetAside[] = []
-    for (const name of new Set(items.map(({ machine }) => machine))) {
-      const paths = items.filter(({ machine }) => machine === name).map(({ path }) => path)
-      deletedItems.push(...(await pruneMachine(fleet.machine(name), paths)))
-    }
-
-    return deletedItems
-  }
-
   const intent = { kind: 'operation', confirmation: { typed: typedName } } as const
   const differences = items.map(({ machine, path }) => ({
     of: `${machine}:${path}`,
@@ -99,3 +106,38 @@ export const pruneSetAside = async (
 
   return runChange(command, target, options)
 }
+
+/**
+ * Deletes the given items if they are still set aside, and returns what it deleted. A host's
+ * original files stay, because `leave` restores them. `typedName` is the cluster name that the user
+ * typed. Throws name-not-confirmed.
+ */
+export const pruneSetAside = (
+  file: string | undefined,
+  items: readonly Pick<SetAside, 'machine' | 'path'>[],
+  typedName: string | undefined,
+  options: ChangeOptions,
+): Promise<SetAside[]> =>
+  runPrune(file, items, typedName, options, async ({ target: { fleet } }) => {
+    const deletedItems: SetAside[] = []
+    for (const name of new Set(items.map(({ machine }) => machine))) {
+      const paths = items.filter(({ machine }) => machine === name).map(({ path }) => path)
+      deletedItems.push(...(await pruneMachine(fleet.machine(name), paths)))
+    }
+
+    return deletedItems
+  })
+
+/** Deletes volumes that `listSetAside` has returned. Throws name-not-confirmed and volume-not-released. */
+export const pruneVolumes = (
+  file: string | undefined,
+  volumes: readonly ReleasedVolume[],
+  typedName: string | undefined,
+  options: ChangeOptions,
+): Promise<ReleasedVolume[]> =>
+  runPrune(file, volumes, typedName, options, (context) =>
+    withSession(context.target, context.options, async ({ ctx }) => {
+      for (const volume of volumes) await deleteReleasedVolume(ctx, volume)
+      return [...volumes]
+    }),
+  )

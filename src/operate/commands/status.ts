@@ -5,6 +5,7 @@ import { describeError } from '../../base/describe-error.js'
 import { fallBackTo } from '../../base/trace.js'
 import { listChecks, listNotApplicableChecks } from '../../check/registry.js'
 import { checkUntilStable, observeRequiredFirst } from '../../check/run-checks.js'
+import { queryReleasedVolumes } from '../../features/addons/operate/released-volumes.js'
 import type { Machine } from '../../machine/machine.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -18,7 +19,7 @@ import { checkRestore } from '../backup/unfinished-restore.js'
 import { getObserveOptions } from '../change/check-steps.js'
 import { warnOfMissingProtections } from '../defaults/missing.js'
 import type { CommandOptions } from '../options.js'
-import type { SetAsideList } from './set-aside.js'
+import { type SetAsideList, withVolumes } from './set-aside.js'
 
 const setAsideTimeoutMs = 3000
 
@@ -31,7 +32,7 @@ export const querySetAside = async (
   getMachine: (name: string) => Pick<Machine, 'sh'>,
   observed: Observed,
   signal: AbortSignal,
-): Promise<Omit<SetAsideList, 'cluster'>> => {
+): Promise<Pick<SetAsideList, 'items' | 'unknown'>> => {
   const failures: SetAsideList['unknown'] = []
   const timeoutMs = setAsideTimeoutMs + getQueueDelayMs(observed)
 
@@ -94,7 +95,7 @@ export const status = (
     const { cluster } = session
     const restoreChecks = cluster.observed ? [] : await checkRestore(session.state)
     const getMachine = (name: string): Machine => session.fleet.machine(name)
-    let setAsideQuery: ReturnType<typeof querySetAside> | undefined
+    let setAsideQuery: Promise<Omit<SetAsideList, 'cluster'>> | undefined
 
     const { observed, results: symptoms } = await observeRequiredFirst(
       await getObserveOptions(session),
@@ -109,7 +110,10 @@ export const status = (
         // quorate has set nothing aside on machines that it only observes.
         if (withoutSetAside || cluster.observed) return
 
-        setAsideQuery = querySetAside(getMachine, required.observed, options.signal)
+        setAsideQuery = Promise.all([
+          querySetAside(getMachine, required.observed, options.signal),
+          queryReleasedVolumes(session.ctx, required.observed),
+        ]).then(([files, released]) => withVolumes(files, released))
         // It fails only after an interruption, which is thrown below.
         setAsideQuery.catch(fallBackTo(undefined))
       },

@@ -1,5 +1,6 @@
 import type { ProtectionName } from '../../config/protections/protections.js'
 import { policyConditions } from '../../features/addons/operate/policy-default.js'
+import { volumeConditions } from '../../features/addons/operate/volume-conditions.js'
 import { findEncryptionObstacle } from '../../features/encryption/operate/obstacle.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { ChangeContext } from '../change/context.js'
@@ -27,4 +28,5 @@ export const conditions: Record<ProtectionName, Conditions> = {
     findObstacle: findEncryptionObstacle,
   },
   networkPolicies: policyConditions,
+  volumeRetention: volumeConditions,
 }

@@ -14,7 +14,7 @@ describe('the steps of add-ons', () => {
   })
 
   it('wait for the API, and not for the checks, which need a network plugin', () => {
-    for (const { id } of addonStage.phases) {
+    for (const { id } of slots.filter(({ id }) => id.startsWith('addons/'))) {
       expect(listPredecessors(id)).toContain('control-plane/answer')
       expect(listPredecessors(id)).not.toContain('claims/hold')
     }

@@ -109,7 +109,13 @@ const localStorage: Setting = {
       async () => expect(await listVolumeFiles()).toMatch(/_default_local-volume\/written/),
       waitOptions,
     )
+    const claimName = ['pvc', metadata.name, '-o', 'jsonpath={.spec.volumeName}']
+    const volume = await lab.kubectl('get', ...claimName)
     await lab.kubectl('delete', '-f', file)
+    expect(await listVolumeFiles()).toContain('written')
+
+    const policy = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
+    await lab.kubectl('patch', 'pv', volume, '-p', policy)
     await vi.waitFor(
       async () => expect(await listVolumeFiles()).not.toContain('local-volume'),
       waitOptions,

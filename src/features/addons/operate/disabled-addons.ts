@@ -20,6 +20,10 @@ const withRunningAddons = (desired: Cluster, running: Cluster): Cluster => {
     if (value && cluster.addons?.[name] !== true)
       cluster.addons = { ...cluster.addons, [name]: value }
   }
+  if (running.addons?.volumeReclaimPolicy && !desired.addons?.localStorage) {
+    const { volumeReclaimPolicy } = running.addons
+    cluster.addons = { volumeReclaimPolicy, ...cluster.addons }
+  }
   if (running.loadBalancer) cluster.loadBalancer ??= running.loadBalancer
 
   const hasOwnProxyImage = usesIptables(running) && !running.keep?.kubeProxy

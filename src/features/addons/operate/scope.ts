@@ -17,6 +17,7 @@ import type { StepWork } from '../../../steps/step.js'
 import { hasMetrics } from '../../metrics/model.js'
 import { addonStage } from '../plan.js'
 import { updateBuiltIn } from '../steps/sets.js'
+import { closeVolumesDirectory } from '../steps/volumes-directory.js'
 import { contributeComponentRemoval } from './component-removal.js'
 
 /**
@@ -49,6 +50,8 @@ const podsMayNeedAddons = (cluster: Cluster): boolean => {
   return !hasBuiltInNetworking && manifests.length + charts.length > 0
 }
 
+const builtInPhases = ['addons/built-in', 'addons/volumes']
+
 const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
 /**
@@ -77,15 +80,18 @@ export const contributeAddons = async (
   // only arrives with the add-ons in the last round.
   const removal = includesAll && !goal ? await contributeComponentRemoval(session) : {}
   const workForAll = goal ? withoutRemovals : (removal.work ?? {})
-  const phases = addonStage.phases.filter(({ id }) => includesAll || id === 'addons/built-in')
+  const phases = addonStage.phases.filter(({ id }) => includesAll || builtInPhases.includes(id))
   const stages = !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : []
 
   return {
     ...removal,
     stages: [...stages, ...(removal.stages ?? [])],
-    work: includesAll
-      ? workForAll
-      : { ...withoutRemovals, 'cluster/plugin': noWork, 'addons/built-in': updateBuiltIn },
+    work: {
+      ...(includesAll
+        ? workForAll
+        : { ...withoutRemovals, 'cluster/plugin': noWork, 'addons/built-in': updateBuiltIn }),
+      'addons/volumes': closeVolumesDirectory({ repairs: includesAll }),
+    },
     mayFail: phases.map(({ id }) => id),
   }
 }

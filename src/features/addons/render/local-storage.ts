@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
+import { guestFile } from '../../../package.js'
 import {
   type Addon,
   grantRole,
@@ -13,12 +14,19 @@ import {
 // The names and the directory match the upstream manifest, so that its volumes stay usable.
 const name = 'local-path-provisioner'
 const namespace = 'local-path-storage'
-const directory = '/opt/local-path-provisioner'
+export const volumesDirectory = '/opt/local-path-provisioner'
+export const storageClassName = 'local-path'
+export const provisionerName = 'rancher.io/local-path'
 const labels = { app: name }
-/** The image also has sh, mkdir and rm, for the pods that create and delete the directories. */
+/** The image also has a shell and the commands that the helper pods and the sidecar call. */
 const image = 'docker.io/rancher/local-path-provisioner:v0.0.37'
 
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class'
+
+const getReclaimPolicy = ({ addons }: Cluster): 'Retain' | 'Delete' =>
+  addons?.volumeReclaimPolicy ?? 'Retain'
+
+const retainsVolumes = (cluster: Cluster): boolean => getReclaimPolicy(cluster) === 'Retain'
 
 const account: KubernetesObject = {
   apiVersion: 'v1',
@@ -62,26 +70,50 @@ const helperPod = {
   },
 }
 
-const config: KubernetesObject = {
+const configName = 'local-path-config'
+const configMount = { name: 'config-volume', mountPath: '/etc/config/', readOnly: true }
+const sidecarScript = 'ephemeral-volumes.sh'
+
+const renderConfig = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'ConfigMap',
-  metadata: { name: 'local-path-config', namespace },
+  metadata: { name: configName, namespace },
   data: {
     'config.json': JSON.stringify({
-      nodePathMap: [{ node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [directory] }],
+      nodePathMap: [{ node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [volumesDirectory] }],
     }),
     'helperPod.yaml': JSON.stringify(helperPod),
-    // A pod may run as any user.
+    // A pod may run as any user. The parent directory keeps the users of the host out.
     setup: 'exec mkdir -p -m 0777 -- "$VOL_DIR"\n',
     teardown: 'exec rm -rf -- "$VOL_DIR"\n',
+    ...(retainsVolumes(cluster) ? { [sidecarScript]: guestFile(`services/${sidecarScript}`) } : {}),
   },
+})
+
+/**
+ * The provisioner gives every volume the policy of its class, also an ephemeral one. A
+ * MutatingAdmissionPolicy could choose another class, but is on by default only since Kubernetes
+ * 1.36.
+ */
+const ephemeralVolumesSidecar = {
+  name: 'ephemeral-volumes',
+  image,
+  ...systemContainer,
+  command: [
+    '/bin/sh',
+    `${configMount.mountPath}${sidecarScript}`,
+    provisionerName,
+    storageClassName,
+  ],
+  resources: { requests: { memory: '8Mi' } },
+  volumeMounts: [configMount],
 }
 
 /**
  * The provisioner has no leader election, so only one replica may run. Existing volumes work
  * without it.
  */
-const renderDeployment = (cluster: Cluster): KubernetesObject => ({
+export const renderProvisioner = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'apps/v1',
   kind: 'Deployment',
   metadata: { name, namespace, labels },
@@ -112,13 +144,28 @@ const renderDeployment = (cluster: Cluster): KubernetesObject => ({
               timeoutSeconds: 3,
             },
             resources: { requests: { cpu: '10m', memory: '32Mi' } },
-            volumeMounts: [{ name: 'config-volume', mountPath: '/etc/config/', readOnly: true }],
+            volumeMounts: [configMount],
           },
+          ...(retainsVolumes(cluster) ? [ephemeralVolumesSidecar] : []),
         ],
-        volumes: [{ name: 'config-volume', configMap: { name: config.metadata.name } }],
+        volumes: [{ name: configMount.name, configMap: { name: configName } }],
       },
     },
   },
+})
+
+export const renderStorageClass = (cluster: Cluster): KubernetesObject => ({
+  apiVersion: 'storage.k8s.io/v1',
+  kind: 'StorageClass',
+  // Unlike hostPath, a `local` volume honours the pod's fsGroup, and the kubelet never replaces a
+  // missing one with an empty directory.
+  metadata: {
+    name: storageClassName,
+    annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' },
+  },
+  provisioner: provisionerName,
+  volumeBindingMode: 'WaitForFirstConsumer',
+  reclaimPolicy: getReclaimPolicy(cluster),
 })
 
 /** local-path-provisioner and its StorageClass: volumes in directories on the nodes. */
@@ -136,20 +183,8 @@ export const localStorage: Addon = {
     },
     account,
     ...permissions,
-    config,
-    renderDeployment(cluster),
-    {
-      apiVersion: 'storage.k8s.io/v1',
-      kind: 'StorageClass',
-      // Unlike hostPath, a `local` volume honours the pod's fsGroup, and the kubelet never
-      // replaces a missing one with an empty directory.
-      metadata: {
-        name: 'local-path',
-        annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' },
-      },
-      provisioner: 'rancher.io/local-path',
-      volumeBindingMode: 'WaitForFirstConsumer',
-      reclaimPolicy: 'Delete',
-    },
+    renderConfig(cluster),
+    renderProvisioner(cluster),
+    renderStorageClass(cluster),
   ],
 }

@@ -13,6 +13,7 @@ import {
   updatePolicyAdmission,
 } from './network-policies.js'
 import { type AddonObjectSet, createObjectSetWork } from './objects.js'
+import { applyingReclaimPolicy, keepingReclaimPolicy } from './reclaim-policy.js'
 
 /** The newest default StorageClass wins, so a new class must not displace the user's default. */
 const withoutSecondDefault = async (
@@ -55,9 +56,11 @@ const builtIn: AddonObjectSet = {
 }
 
 /** Applies the enabled built-in add-ons, and prunes the disabled ones. */
-export const reconcileBuiltIn = createObjectSetWork(builtIn)
+export const reconcileBuiltIn = applyingReclaimPolicy(createObjectSetWork(builtIn))
 /** Applies the enabled built-in add-ons, and deletes nothing. */
-export const updateBuiltIn = createObjectSetWork({ ...builtIn, skipsPruning: true })
+export const updateBuiltIn = keepingReclaimPolicy(
+  createObjectSetWork({ ...builtIn, skipsPruning: true }),
+)
 
 /** Applies the user's manifests, and prunes the objects that were removed from them. */
 export const reconcileManifests = createObjectSetWork({

@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs'
 import { describeError } from '../../../base/describe-error.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
+import { withReleasedVolumeLosses } from '../../../features/addons/operate/released-volumes.js'
 import { warnOfEtcdCopies } from '../../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../../machine/responds.js'
@@ -253,6 +254,7 @@ export const removePreviousMachines = (
     stages: [buildMachineRemovalStage(cluster, previous.machines)],
     work: {
       ...work,
+      'leave/obstacles': withReleasedVolumeLosses(work['leave/obstacles'] as StepWork, leaving),
       'leave/stop': withEditGuard(work['leave/stop'] as StepWork, findReplacedMachine),
       'leave/gate': createRemovalGate(previous.machines.map((machine) => machine.name)),
       'leave/turn': {

@@ -18,6 +18,7 @@ import { uploadBundle } from '../../../steps/repair-bundle.js'
 import type { Target } from '../../access/cluster-target.js'
 import { withSession } from '../../access/find-target.js'
 import { openSession, type Session } from '../../access/session.js'
+import { checkRestoredApplications } from '../../backup/restored-applications.js'
 import { hasQuorum, withUnfinishedRestore } from '../../backup/unfinished-restore.js'
 import { hasPassedAllChecks } from '../../change/baseline.js'
 import type { ChangeContext } from '../../change/context.js'
@@ -272,7 +273,12 @@ export const runRound = async (
   let session: Session | undefined
   try {
     session = await openRoundSession(run, buildOptions)
-    return summariseRound(run, preparations, await runPhases(run, session, buildOptions))
+    const result = summariseRound(run, preparations, await runPhases(run, session, buildOptions))
+    const hasResumedRestore = buildOptions.restore && !round.restore
+    if (!hasResumedRestore) return result
+
+    const lostVolumes = await checkRestoredApplications(session.ctx, baseline.absent)
+    return { ...result, checks: [...result.checks, ...lostVolumes] }
   } finally {
     await (session ?? fleet).close()
     await provisioner?.prioritise(undefined)
