@@ -159,7 +159,7 @@ export const withBackup = async <T>(
 ): Promise<T> => {
   const owner = parseBackupName(argument)?.cluster
   const cluster = owner ?? argument
-  if (isPath(argument) || !clusterNamePattern.test(cluster)) {
+  if (!clusterNamePattern.test(cluster) || isPath(argument)) {
     const { place: location, name } = splitBackupPath(argument)
     return work({ location, name, from: argument })
   }

@@ -70,8 +70,10 @@ const requireCurrentState = async (target: Target): Promise<void> => {
  * directory is named after a cluster, it counts only if it has backups.
  */
 export const listBackups = async (from: string, emit: Emit = () => {}): Promise<BackupRow[]> => {
-  const isCluster = isPath(from) || isKnownCluster(from)
-  const isDirectory = !isCluster || (existsSync(from) && !isPath(from))
+  const isFile = existsSync(from) && isPath(from)
+  const isCluster = isFile || isKnownCluster(from)
+  const isDirectory = !isCluster || (existsSync(from) && !isFile)
+
   const rows = isDirectory ? await listLocation(openBackupLocation(from)) : []
   if (rows.length > 0 || !isCluster) return rows
 

@@ -42,7 +42,8 @@ it('is backed up by each control plane, with or without age', async () => {
   const backups = await listBackups()
   for (const host of ['cp-1', 'cp-2']) {
     const backup = backups.find(({ place }) => place === `${host}:${defaults.backupFolder}`)
-    await ok('backup', 'verify', backup?.name ?? '')
+    const { out } = await ok('backup', 'verify', backup?.name ?? '', '-o', 'json')
+    expect(JSON.parse(out).files).toHaveProperty(['encryption-keys.json'])
   }
 
   expect(await sh('cp-1', `ls -A ${defaults.backupFolder}`)).toMatch(/^(\S+)\n\1\.scheduled\n$/)

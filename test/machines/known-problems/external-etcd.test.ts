@@ -69,7 +69,7 @@ it('restore refuses the backup of an upgrade, and etcdutl restores its snapshot'
     'age --decrypt -i "$1" "$2" | tar xz && "$3" snapshot restore etcd.db --data-dir data 2> log && grep -rl before-the-upgrade data'
   const output = execFileSync(
     'sh',
-    ['-c', manualRestore, 'sh', findStateFile(/backup-key/), backup, binaries.etcdutl],
+    ['-c', manualRestore, 'sh', findStateFile(/backup-key\.txt$/), backup, binaries.etcdutl],
     { cwd: lab.cwd, encoding: 'utf8' },
   )
 

@@ -100,7 +100,7 @@ describe('check', () => {
 
     await ssh(file, 'cp-1', 'rm /mnt/link/*')
     expect((await readFailures())['backup/recent']).toContain('is no longer in /mnt/link')
-    await ok(['up', writeWith({})])
+    await ok(['up', writeWith({ backup: false })])
   })
 
   it('names the binaries and images that somebody has removed, and passes after up has restored them', async () => {
