@@ -19,10 +19,7 @@ const parseDirectoryFacts = (folder: string, output: string): Partial<BackupFact
   const repair = findField(output, 'repair')
   const vanishedBackup = findField(output, 'vanished')
 
-  // The next backup creates the default directory.
-  const isAbsent = lines.includes('absent')
-  if (isAbsent && isDefaultBackupFolder(folder)) return vanishedBackup ? { vanishedBackup } : {}
-  if (isAbsent && reason) return { directoryFault: { reason, isAbsent } }
+  if (reason && lines.includes('absent')) return { directoryFault: { reason, isAbsent: true } }
 
   if (reason) {
     const isUndeclared = lines.includes('undeclared')
@@ -66,8 +63,15 @@ export const observeBackups = async (
   call: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<BackupFacts> => {
   const { deadlineMs, signal } = call
+  const folder = schedule ? schedule.folder : ''
+
+  // The default directory is no share, and the next backup creates it. So it needs no test.
+  const ownFolder = isDefaultBackupFolder(folder) ? folder : ''
+  const isOwnersDirectory = folder.startsWith('/') && !ownFolder
+
+  const parameters = { config: backupConfigPath, own_folder: ownFolder }
   const result = await machine
-    .sh(guestScript('observe/last-backup.sh', { config: backupConfigPath }), {
+    .sh(guestScript('observe/last-backup.sh', parameters), {
       timeoutMs: deadlineMs,
       ...(signal ? { signal } : {}),
     })
@@ -79,16 +83,16 @@ export const observeBackups = async (
   const newest = readField('newest')
   const testRestore = readField('proven')
   const outcome = readField('outcome')
-
-  const folder = schedule ? schedule.folder : undefined
+  const vanishedBackup = readField('vanished')
 
   // A second call, so that a machine that is off fails within the short timeout.
   const directoryFacts =
-    since && folder?.startsWith('/') ? await observeDirectory(machine, folder, call) : {}
+    since && isOwnersDirectory ? await observeDirectory(machine, folder, call) : {}
   if (!directoryFacts) return { machine: machine.name }
 
   return {
     machine: machine.name,
+    ...(vanishedBackup ? { vanishedBackup } : {}),
     ...directoryFacts,
     ...(since ? { sinceMs: Number(since) * 1000 } : {}),
     ...(newest ? { newestMs: Number(newest) * 1000 } : {}),

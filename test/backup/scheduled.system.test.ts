@@ -115,8 +115,9 @@ const writeSleep = (script: string): void => {
 }
 
 /** What `quorate check` learns from a control plane. */
-const observeLastBackup = async (): Promise<string> => {
-  const stdin = guestScript('observe/last-backup.sh', { config: tempPath('backup') }).replaceAll(
+const observeLastBackup = async (ownFolder = ''): Promise<string> => {
+  const parameters = { config: tempPath('backup'), own_folder: ownFolder }
+  const stdin = guestScript('observe/last-backup.sh', parameters).replaceAll(
     '/var/lib/quorate',
     tempPath('state'),
   )
@@ -225,6 +226,15 @@ describe('a scheduled backup', () => {
 
     expect((await run({ OWN_FOLDER: 'yes' })).output).toMatch(/^saved /)
     expect(statSync(tempPath('folder')).mode & 0o777).toBe(0o700)
+  })
+
+  it('is missed if somebody deletes it from the default directory', async () => {
+    await run({ OWN_FOLDER: 'yes' })
+    expect(await observeLastBackup(tempPath('folder'))).not.toContain('vanished')
+    expect(await observeLastBackup(tempPath('next-folder'))).not.toContain('vanished')
+
+    rmSync(tempPath('folder'), { recursive: true })
+    expect(await observeLastBackup(tempPath('folder'))).toMatch(/^vanished prod-/m)
   })
 
   it('waits for the first build, but not for ever', async () => {
