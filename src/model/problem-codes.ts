@@ -412,6 +412,8 @@ export const problemCodes = {
   'kernel-without-queue': 'Q4545',
   'policy-takes-effect': 'Q4546',
   'replacement-not-ready': 'Q4547',
+  'addon-files-outdated': 'Q4549',
+  'job-outcome-unknown': 'Q4550',
   'volume-not-released': 'Q4555',
   'released-volume-leaves': 'Q4556',
   'volume-not-restored': 'Q4557',

@@ -37,7 +37,9 @@ const readyConditionByKind: Readonly<Record<string, string>> = {
 const workloadKinds = ['Deployment', 'StatefulSet', 'DaemonSet']
 
 /** Locates the Secret in which quorate records what it last applied for a group of add-ons. */
-export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordLocation => ({
+export const addonRecord = (
+  name: 'built-in' | 'manifests' | 'charts' | 'history',
+): RecordLocation => ({
   namespace: 'kube-system',
   name: `quorate-addons-${name}`,
 })

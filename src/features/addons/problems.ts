@@ -151,6 +151,26 @@ Nothing was changed. If you cannot install the pods without the Service, disable
 one change, and add the replacement in the next. Clients then get no response in between.`,
     exit: 1,
   },
+  'Q4549 addon-files-outdated': {
+    title: 'Manifests or charts are older than those in the cluster',
+    message: 'your manifests or charts would undo the change by {by} from {at} UTC, in {of}',
+    remedy: 'get the current files, and apply them. To roll back on purpose, add --overwrite',
+    explain: `The cluster stores digests of the last 100 versions of your manifests and chart values.
+These files have an earlier value or lack a newer object, and nothing shows that they have ever had
+the change: it was not applied from this directory and computer, and they contain no later change.
+An older copy and a deliberate rollback look the same.`,
+    exit: 1,
+  },
+  'Q4550 job-outcome-unknown': {
+    title: 'The outcome of a Job is unknown',
+    message: '{of} is gone, and nothing shows whether it has completed. It does not run again',
+    remedy:
+      'check its effect. To run it again, change its name or its spec, such as an annotation of its pod template, then run {apply}',
+    explain: `The command that started the Job ended first. Then the Job deleted itself and its events
+expired, or somebody deleted it. A second run of a migration or an import can damage data, so quorate
+repeats only a Job that is known to have failed.`,
+    exit: 1,
+  },
   'Q5224 addon-down': {
     title: 'An add-on is not ready',
     message: '{evidence}',

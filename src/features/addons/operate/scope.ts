@@ -19,6 +19,7 @@ import { addonStage } from '../plan.js'
 import { updateBuiltIn } from '../steps/sets.js'
 import { closeVolumesDirectory } from '../steps/volumes-directory.js'
 import { contributeComponentRemoval } from './component-removal.js'
+import { guardAgainstOutdatedFiles, rememberAppliedFiles } from './outdated-files.js'
 
 /**
  * Which add-ons a command changes.
@@ -52,6 +53,13 @@ const podsMayNeedAddons = (cluster: Cluster): boolean => {
 
 const builtInPhases = ['addons/built-in', 'addons/volumes']
 
+interface AddonOptions {
+  addons?: AddonScope | undefined
+  goal?: Cluster | undefined
+  /** That of the cluster file. */
+  directory?: string | undefined
+}
+
 const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
 /**
@@ -61,7 +69,7 @@ const noWork: StepWork = { observe: async () => ({ state: 'done' }), run: async 
  */
 export const contributeAddons = async (
   session: Session,
-  { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
+  { addons: scope, goal, directory }: AddonOptions,
 ): Promise<Contribution> => {
   const withoutRemovals = { 'cluster/objects': declareObjects }
   // A network plugin among the add-ons may be broken until `apply` gives it the new endpoint. So
@@ -83,8 +91,12 @@ export const contributeAddons = async (
   const phases = addonStage.phases.filter(({ id }) => includesAll || builtInPhases.includes(id))
   const stages = !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : []
 
+  const guard = guardAgainstOutdatedFiles({ state: session.state, directory })
+  const withHandover = removal.around?.['addons/manifests'] ?? ((work: StepWork) => work)
+
   return {
     ...removal,
+    around: { 'addons/manifests': (work) => guard(withHandover(work)), 'addons/charts': guard },
     stages: [...stages, ...(removal.stages ?? [])],
     work: {
       ...(includesAll
@@ -107,9 +119,15 @@ export const expectAddons = (session: Session): Promise<void> =>
 export const recordAddonOutcome = async (
   session: Session,
   { ok, results }: RunOutcome,
+  { directory }: AddonOptions = {},
 ): Promise<void> => {
   if (ok && results.some(({ step }) => step === 'addons/manifests')) {
     await rm(unfinishedPath(session), { force: true })
+
+    const haveAnyRun = results.some(
+      ({ step, outcome }) => /^addons\/(manifests|charts)$/.test(step) && outcome !== 'done',
+    )
+    if (!haveAnyRun) await rememberAppliedFiles({ state: session.state, directory }, session)
   } else if (await hasAddons(session)) {
     await expectAddons(session)
   }

@@ -15,6 +15,8 @@ export interface ChartInput {
   secrets: string[]
   /** Covers everything that determines the objects, but not the location of the files. */
   digest: string
+  /** The same as data, for comparisons of single values. */
+  parts: { source: unknown; files: unknown[]; values: unknown; secrets: Record<string, string> }
 }
 
 const withValue = (values: unknown, [key, ...rest]: readonly string[], value: string): unknown => {
@@ -34,15 +36,14 @@ const collectStrings = (value: unknown): string[] => {
   return typeof value === 'string' ? [value] : []
 }
 
+const parseValues = (file: string): unknown[] =>
+  parseLooseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))
+
 /**
  * Any string in a values file can be a secret. Hiding short ones would make messages unreadable.
  */
-const findPossibleSecrets = (file: string): string[] => {
-  const documents = parseLooseDocuments(file).map((document) =>
-    document.toJS({ maxAliasCount: 10_000 }),
-  )
-  return collectStrings(documents).filter(({ length }) => length >= 6)
-}
+const findPossibleSecrets = (documents: unknown): string[] =>
+  collectStrings(documents).filter(({ length }) => length >= 6)
 
 export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): boolean =>
   valuesFiles.length + Object.keys(secretValues).length > 0
@@ -71,6 +72,8 @@ export const readChartInput = async (entry: Chart): Promise<ChartInput> => {
     ),
   )
   const files = await Promise.all(valuesFiles.map((file) => readFile(file, 'utf8')))
+  const documents = files.map(parseValues)
+  const source = path ? await hashTree(path) : [chart, repository, version]
 
   return {
     args: [
@@ -82,10 +85,9 @@ export const readChartInput = async (entry: Chart): Promise<ChartInput> => {
       '--values=-',
     ],
     stdin,
-    secrets: [...secrets.map(([, value]) => value), ...files.flatMap(findPossibleSecrets)],
-    digest: sha256(
-      JSON.stringify([path ? await hashTree(path) : [chart, repository, version], files, stdin]),
-    ),
+    secrets: [...secrets.map(([, value]) => value), ...findPossibleSecrets(documents)],
+    digest: sha256(JSON.stringify([source, files, stdin])),
+    parts: { source, files: documents, values, secrets: Object.fromEntries(secrets) },
   }
 }
 

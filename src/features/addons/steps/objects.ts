@@ -7,7 +7,7 @@ import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference, Loss } from '../../../model/plan.js'
-import { problemError } from '../../../model/problem.js'
+import { problem, problemError } from '../../../model/problem.js'
 import { observeThroughApi, requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
 import {
@@ -27,7 +27,7 @@ import {
 import { setAsideObjects } from '../../../steps/edits/set-aside.js'
 import { applyWithRetry } from '../../../steps/server-side-apply.js'
 import type { StepStatus, StepWork } from '../../../steps/step.js'
-import { addonRecord, hasCondition } from '../observe.js'
+import { addonRecord } from '../observe.js'
 import { addonLabel } from '../render/built-in.js'
 import {
   applyOverDefaults,
@@ -36,7 +36,15 @@ import {
   sendAddonObjects,
 } from './apply.js'
 import { changeBrokenWebhooks } from './broken-webhooks.js'
-import { getJobRunKey, isJob, type JobRuns, readJobRuns, unfinishedMarker } from './jobs.js'
+import {
+  applyJob,
+  getJobRunKey,
+  isJob,
+  type JobRuns,
+  readJobRuns,
+  trackJobRun,
+  unfinishedMarker,
+} from './jobs.js'
 import { findRemovalLosses, requireLossesAccepted } from './losses.js'
 import {
   createArrivalTest,
@@ -90,6 +98,8 @@ interface SetReview extends Departure {
   runs: JobRuns
   /** Completed Jobs. They stay in the record, but are not applied again. */
   complete: KubernetesObject[]
+  /** The names of those among them whose outcome nobody has seen. */
+  unknown: string[]
   losses: Loss[]
 }
 
@@ -115,7 +125,7 @@ const reviewSet = async (
     withLabel(object, addonLabel, set.name),
   )
   const record = await readRecord(client, getRecordLocation(set))
-  const runs = await readJobRuns(client, record, declaredObjects)
+  const { runs, unknown } = await readJobRuns(client, record, declaredObjects)
   const complete = declaredObjects.filter(
     (object) => isJob(object) && runs[getJobRunKey(object)] === true,
   )
@@ -158,7 +168,18 @@ const reviewSet = async (
   })
 
   const losses = await findRemovalLosses(client, ctx.cluster, departure.leaving, howToKeep)
-  return { ...departure, reviews, record, previous, kept, arriving, runs, complete, losses }
+  return {
+    ...departure,
+    reviews,
+    record,
+    previous,
+    kept,
+    arriving,
+    runs,
+    complete,
+    unknown,
+    losses,
+  }
 }
 
 const findAdditionLosses = async (
@@ -299,7 +320,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     return { state: 'todo', reason: 'no API server responds', differences }
   },
   run: async (ctx) => {
-    const { reviews, record, previous, kept, arriving, leaving, runs, complete, losses } =
+    const { reviews, record, previous, kept, arriving, leaving, runs, complete, unknown, losses } =
       await queryApiServer(ctx, (client) => reviewSet(ctx, client, set))
     const saveRecord = async (objects: KubernetesObject[]): Promise<void> =>
       applyWithRetry(
@@ -328,29 +349,52 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     ]
     const applied = reviews.map((review) => review.applied)
 
-    const trackJobRun = (live: KubernetesObject): void => {
+    const onState = (live: KubernetesObject): void => {
       const job = isJob(live) && desired.find((object) => isDeclarationOf(object, live))
-      if (job) runs[getJobRunKey(job)] = hasCondition(live, 'Complete') || String(live.metadata.uid)
+      if (job) trackJobRun(runs, job, live)
     }
 
     // New objects are recorded before they exist, so that a killed command leaves none behind.
     let recordedObjects = desired.map((object) => record.get(getObjectKey(object)) ?? object)
-    const saveProgress = (): Promise<void> =>
-      saveRecord([...recordedObjects, ...previous, { ...unfinishedMarker, runs }])
+    // Jobs are sent in parallel, and an earlier state must not replace a later one.
+    let lastSave = Promise.resolve()
+    const saveProgress = (): Promise<void> => {
+      const save = (): Promise<void> =>
+        saveRecord([...recordedObjects, ...previous, { ...unfinishedMarker, runs }])
+      lastSave = lastSave.then(save, save)
+      return lastSave
+    }
+
+    const send = (
+      client: KubernetesClient,
+      object: KubernetesObject,
+    ): Promise<KubernetesObject> => {
+      const review = isJob(object) && reviews.find((candidate) => candidate.applied === object)
+      return review
+        ? applyJob(client, review, runs, saveProgress)
+        : applyOverDefaults(client, object)
+    }
+
+    for (const of of unknown) {
+      ctx.emit({
+        type: 'warned',
+        problem: problem('job-outcome-unknown', { of }, { severity: 'warning' }),
+      })
+    }
 
     await saveProgress()
     const results: KubernetesObject[] = []
     try {
       await sendAddonObjects(ctx, applied, async (client, object) =>
-        results.push(await applyOverDefaults(client, object)),
+        results.push(await send(client, object)),
       )
       recordedObjects = desired
     } finally {
-      results.forEach(trackJobRun)
+      results.forEach(onState)
       await saveProgress()
     }
 
-    await waitForReady(ctx, results, trackJobRun, set.mayStayUnready).finally(
+    await waitForReady(ctx, results, onState, set.mayStayUnready).finally(
       () => results.some(isJob) && saveProgress(),
     )
     await set.beforePruning?.(ctx, previous)

@@ -188,7 +188,7 @@ export const buildCluster = async (
   if (unreachableMachines.length > 0) {
     checks = await checkUntilStable(await getObserveOptions(session))
   }
-  await recordAddonOutcome(session, outcome)
+  await recordAddonOutcome(session, outcome, options)
   await recordApplied(record)
   if (outcome.results.some(isPassedHealthCheck)) await endTakeover(session)
 

@@ -27,6 +27,8 @@ export interface BuildOptions {
   goal?: Cluster | undefined
   /** Default: `built-in`. */
   addons?: AddonScope | undefined
+  /** That of the cluster file. It tells copies of the manifests and charts apart. */
+  directory?: string | undefined
   /** The plan has no work, and has found the name servers of the pods to be right. */
   hasRightNameServers?: boolean | undefined
   /** Whether to measure the outage for clients. */

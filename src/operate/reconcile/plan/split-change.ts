@@ -2,6 +2,7 @@
 // join before old ones leave. Each part has its own intermediate cluster spec, and becomes one
 // round: a full pass of `apply`.
 
+import { dirname, resolve } from 'node:path'
 import { findMissingEtcdMembers } from '../../../config/immutable-fields.js'
 import { keptMachines, verifiesKubelets } from '../../../features/takeover/model.js'
 import { isTakeoverUnfinished } from '../../../features/takeover/operate/record.js'
@@ -221,5 +222,6 @@ export const buildClusterFileRounds = async (
     rounds.unshift({ cluster: quotaOnlyCluster, goal: target.cluster, aim, addons, onAccepted })
   }
 
-  return rounds as [Round, ...Round[]]
+  const directory = dirname(resolve(baseline.intent.file ?? 'cluster.yaml'))
+  return rounds.map((round): Round => ({ ...round, directory })) as [Round, ...Round[]]
 }

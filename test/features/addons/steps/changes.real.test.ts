@@ -773,6 +773,71 @@ describe('a Job of a manifest', () => {
 
     expect(await find(job('slow'))).toBeUndefined()
   })
+
+  const findEvents = async (name, reason) => {
+    const fieldSelector = `involvedObject.name=${name},reason=${reason}`
+    return (await server.client.list('/api/v1/events', { fieldSelector })).items[0]
+  }
+
+  /** Applies without waiting for a Job, and returns the warnings. */
+  const applyBriefly = async (...resources) => {
+    const warnings = []
+    const emit = ({ problem }) => problem && warnings.push(problem.code)
+    await apply({ ...manifest(...resources), timeoutSeconds: 1 }, { emit }).catch(() => {})
+    return warnings
+  }
+
+  it('does not run again if it is gone and its events have expired, until its spec changes', async () => {
+    await applyBriefly(job('unseen'))
+    await finishJob('unseen', 'Succeeded')
+    await vi.waitUntil(() => findEvents('unseen', 'Completed'), waitOptions)
+    await server.client.delete('/api/v1/namespaces/default/events')
+
+    expect(await applyBriefly(job('unseen'))).toEqual([problemCodes['job-outcome-unknown']])
+    expect(await find(job('unseen'))).toBeUndefined()
+    expect((await plan(manifest(job('unseen')))).isDone).toBe(true)
+
+    const again = job('unseen')
+    again.spec.template.metadata = { annotations: { run: '2' } }
+    await Promise.all([apply(manifest(again)), finishJob('unseen', 'Succeeded')])
+  })
+
+  it('does not run again if the command was killed right after creating it', async () => {
+    const send = server.client.apply.bind(server.client)
+    let isKilled = false
+    const spy = vi.spyOn(server.client, 'apply').mockImplementation(async (object, options) => {
+      const result = await send(object, options)
+      if (object.kind !== 'Job') return result
+
+      isKilled = true
+      return new Promise(() => {})
+    })
+
+    reconcileManifests.run(ctx(manifest(job('killed'))), '')
+    await vi.waitUntil(() => isKilled, waitOptions)
+    spy.mockRestore()
+    await finishJob('killed', 'Succeeded')
+
+    expect(await applyBriefly(job('killed'))).toEqual([problemCodes['job-outcome-unknown']])
+    expect(await find(job('killed'))).toBeUndefined()
+  })
+
+  it('runs again if its events show that it has failed after the command', async () => {
+    await applyBriefly(job('late'))
+    await finishJob('late', 'Failed')
+    await vi.waitUntil(() => findEvents('late', 'BackoffLimitExceeded'), waitOptions)
+
+    await Promise.all([apply(manifest(job('late'))), finishJob('late', 'Succeeded')])
+  })
+
+  it('runs later if the API server has rejected it', async () => {
+    const waiting = { ...job('waiting'), metadata: { name: 'waiting', namespace: 'jobs' } }
+    await applyBriefly(waiting)
+    await server.client.create(namespace('jobs'))
+
+    expect(await applyBriefly(waiting)).toEqual([])
+    expect(await find(waiting)).toBeDefined()
+  })
 })
 
 describe('a workload', () => {

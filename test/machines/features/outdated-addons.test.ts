@@ -1,3 +1,5 @@
+import { copyFileSync, mkdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { defaults } from '../../../src/config/defaults.js'
 import { agnhostImage } from '../../../src/render/probe.js'
@@ -5,7 +7,7 @@ import { objects } from '../../features/addons/support/addons.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 import { toYamlDocuments, waitOptions } from '../../support/lab/known-problems.js'
 
-const name = 't-known-addons'
+const name = 't-outdated-addons'
 const lab = clusters(name)
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])]
 
@@ -23,16 +25,28 @@ const up = (path: string) => lab.ok(['up', path])
 
 beforeAll(() => up(file))
 
-it('an older manifest replaces a newer one, as the plan shows', async () => {
-  await up(fileWith(manifest(objects.configMap('shop', 'newer'))))
-  fileWith(manifest(objects.configMap('shop', 'older')))
-  expect((await lab.ok(['plan', file])).out).toMatch(/- +text: newer\s+\+ +text: older/)
+it('a copy of the files in another directory undoes a newer change only with --overwrite', async () => {
+  const manifests = [lab.write('older', toYamlDocuments(objects.configMap('shop', 'older')))]
+  await up(fileWith({ manifests }))
 
-  await up(file)
-  expect(await kubectl('get', 'configmap', 'shop', '-o', 'jsonpath={.data.text}')).toBe('older')
+  const copy = join(dirname(file), 'copy', 'cluster.yaml')
+  mkdirSync(dirname(copy))
+  copyFileSync(file, copy)
+  await up(fileWith(manifest(objects.configMap('shop', 'newer'), objects.secret('new'))))
+
+  const readText = () => kubectl('get', 'configmap', 'shop', '-o', 'jsonpath={.data.text}')
+  for (const command of ['plan', 'up']) {
+    const { out, err } = await lab.run([command, copy])
+    expect(out + err).toMatch(/Q4549.*ConfigMap shop, Secret login/s)
+  }
+  expect(await readText()).toBe('newer')
+
+  await lab.ok(['up', copy, '--overwrite'])
+  expect(await readText()).toBe('older')
+  await lab.ok(['up', fileWith(), '--overwrite'])
 })
 
-it('a Job that has deleted itself unseen runs again when its events have expired, unless it leaves the manifest', async () => {
+it('a Job that has deleted itself unseen does not run again when its events have expired', async () => {
   const containers = [{ name: 'seed', image: agnhostImage(defaults), args: ['--version'] }]
   const spec = {
     ttlSecondsAfterFinished: 0,
@@ -58,10 +72,7 @@ it('a Job that has deleted itself unseen runs again when its events have expired
   await expect.poll(() => kubectl('get', 'jobs', '-o', 'name'), waitOptions).toBe('')
 
   await kubectl('delete', 'events', '--all')
-  await up(fileWith(manifest(job)))
-  expect(await listCompletions()).not.toBe('')
-
-  await kubectl('delete', 'events', '--all')
-  await up(fileWith())
+  const { out, err } = await up(fileWith(manifest(job)))
+  expect(out + err).toContain('Q4550')
   expect(await listCompletions()).toBe('')
 })
