@@ -1,7 +1,7 @@
 # Everything that quorate installs on a machine, with pinned versions. There are two sources for the same programs: Go modules, whose
 # digests are in the go.sum of the listed folder, and official releases, whose digests are published with them.
-# src/config/versions.ts contains the values that depend on the version of Kubernetes. For example, {version} is 1.36.3 and {minor} is 36;
-# {module}, {released} and {agnhost} are its fields.
+# src/config/versions.ts contains the values that depend on the version of Kubernetes. For example, {version} is 1.36.8 and {minor} is 36;
+# {module}, {released} and {agnhost} are its fields. src/config/component-versions.ts has the versions and modules of containerd, runc, etcd and CoreDNS.
 
 # Programs built from Go modules. `tool` is the import path, in a module of bundle/MODULE/go.mod. `as` is the name of the program, `output`
 # the name of the file that Go writes if it differs. `of` is the module that determines the version of a main package in this repository.
@@ -35,21 +35,21 @@ modules:
   - { tool: k8s.io/kubernetes/cmd/kubectl, as: kubectl, version: {version} }
   - { tool: k8s.io/kubernetes/test/images/agnhost, as: agnhost, version: {agnhost} }
 - name: containerd
-  module: runtime
+  module: {containerdModule}
   tags: [no_btrfs, no_zfs, no_devmapper, no_aufs, netgo, osusergo]
-  ldflags: [-X github.com/containerd/containerd/v2/version.Version=2.4.2]
+  ldflags: ["-X github.com/containerd/containerd/v2/version.Version={containerd}"]
   programs:
-  - { tool: github.com/containerd/containerd/v2/cmd/containerd, as: containerd, version: 2.4.2 }
-  - { tool: github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2, as: containerd-shim-runc-v2, version: 2.4.2 }
-  - { tool: github.com/containerd/containerd/v2/cmd/ctr, as: ctr, version: 2.4.2 }
+  - { tool: github.com/containerd/containerd/v2/cmd/containerd, as: containerd, version: {containerd} }
+  - { tool: github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2, as: containerd-shim-runc-v2, version: {containerd} }
+  - { tool: github.com/containerd/containerd/v2/cmd/ctr, as: ctr, version: {containerd} }
 # Written in C, because of its first steps inside a container and because of libseccomp. Static, so that it runs on every distribution.
 - name: runc
-  module: runtime
+  module: {runcModule}
   cgo: true
   tags: [seccomp, netgo, osusergo]
   ldflags: [-linkmode external, -extldflags -static]
   programs:
-  - { tool: github.com/opencontainers/runc, as: runc, version: 1.5.2 }
+  - { tool: github.com/opencontainers/runc, as: runc, version: {runc} }
 - name: cni
   module: cni
   ldflags: [-X github.com/containernetworking/plugins/pkg/utils/buildversion.BuildVersion=v1.9.1]
@@ -61,36 +61,35 @@ modules:
   - { tool: github.com/containernetworking/plugins/plugins/ipam/host-local, as: host-local, version: 1.9.1 }
   - { tool: github.com/containernetworking/plugins/plugins/meta/portmap, as: portmap, version: 1.9.1 }
 - name: etcd
-  module: etcd
+  module: {etcd36Module}
   programs:
-  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: 3.6.16 }
-  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: 3.6.16 }
-  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: 3.6.16 }
+  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: {etcd36} }
+  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: {etcd36} }
+  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: {etcd36} }
 - name: coredns
-  module: coredns
+  module: {corednsModule}
   programs:
-  - { tool: quorate.dev/bundle/coredns, as: coredns, version: 1.14.7, of: github.com/coredns/coredns }
+  - { tool: quorate.dev/bundle/coredns, as: coredns, version: {coredns}, of: github.com/coredns/coredns }
 - name: metallb
   module: metallb
   only: metallb
   programs:
   - { tool: go.universe.tf/metallb/controller, as: metallb-controller, output: controller, version: 0.15.2 }
   - { tool: go.universe.tf/metallb/speaker, as: metallb-speaker, output: speaker, version: 0.15.2 }
-# No release is listed for these two, so they are compiled for each source.
 - name: etcd-3.5
-  module: etcd-3.5
+  module: {etcd35Module}
   only: etcd-3.5
   programs:
-  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: 3.5.36 }
-  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: 3.5.36 }
-  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: 3.5.36 }
+  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: {etcd35} }
+  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: {etcd35} }
+  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: {etcd35} }
 - name: etcd-3.7
-  module: etcd-3.7
+  module: {etcd37Module}
   only: etcd-3.7
   programs:
-  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: 3.7.4 }
-  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: 3.7.4 }
-  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: 3.7.4 }
+  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: {etcd37} }
+  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: {etcd37} }
+  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: {etcd37} }
 - name: metrics-server
   module: metrics-server
   only: metrics-server
@@ -109,14 +108,16 @@ modules:
   programs:
   - { tool: sigs.k8s.io/kube-network-policies/cmd, as: kube-network-policies, output: cmd, version: 0.8.0 }
 
-# The same programs from the releases of their projects. {arch} is amd64 or arm64. bundle/releases.sum contains the digest of every file and image.
+# The same programs from the releases of their projects. {arch} is amd64 or arm64. bundle/releases.sum contains the digests of files and images.
+# A file without one is compared with the checksum that its project publishes, in `checksums`. The cluster then records that checksum.
 # `unpack` is the path of a program in an archive or in the layers of an image, with its name as {program}. QUORATE_RELEASES_URL=http://mirror/path
-# replaces https://, for example: http://mirror/path/dl.k8s.io/v1.36.3/...
+# replaces https://, for example: http://mirror/path/dl.k8s.io/v1.36.8/...
 # The images of the programs in `baseOf` are built on the layers of this release, if these have all files of their `debian`. `base` is the path
 # of those layers in an archive.
 releases:
 - name: kubernetes
   url: https://dl.k8s.io/v{version}/kubernetes-server-linux-{arch}.tar.gz
+  checksums: https://dl.k8s.io/v{version}/kubernetes-server-linux-{arch}.tar.gz.sha512
   unpack: kubernetes/server/bin/{program}
   base: kubernetes/server/bin/kube-proxy.tar
   baseOf: [kube-proxy, kube-network-policies]
@@ -131,22 +132,38 @@ releases:
   unpack: pause
   programs: [pause]
 - name: containerd
-  url: https://github.com/containerd/containerd/releases/download/v2.4.2/containerd-static-2.4.2-linux-{arch}.tar.gz
+  url: https://github.com/containerd/containerd/releases/download/v{containerd}/containerd-static-{containerd}-linux-{arch}.tar.gz
+  checksums: https://github.com/containerd/containerd/releases/download/v{containerd}/containerd-static-{containerd}-linux-{arch}.tar.gz.sha256sum
   unpack: bin/{program}
   programs: [containerd, containerd-shim-runc-v2, ctr]
 - name: runc
-  url: https://github.com/opencontainers/runc/releases/download/v1.5.2/runc.{arch}
+  url: https://github.com/opencontainers/runc/releases/download/v{runc}/runc.{arch}
+  checksums: https://github.com/opencontainers/runc/releases/download/v{runc}/runc.sha256sum
   programs: [runc]
 - name: cni
   url: https://github.com/containernetworking/plugins/releases/download/v1.9.1/cni-plugins-linux-{arch}-v1.9.1.tgz
   unpack: "{program}"
   programs: [bridge, ptp, loopback, host-local, portmap]
 - name: etcd
-  url: https://github.com/etcd-io/etcd/releases/download/v3.6.16/etcd-v3.6.16-linux-{arch}.tar.gz
-  unpack: etcd-v3.6.16-linux-{arch}/{program}
+  url: https://github.com/etcd-io/etcd/releases/download/v{etcd36}/etcd-v{etcd36}-linux-{arch}.tar.gz
+  checksums: https://github.com/etcd-io/etcd/releases/download/v{etcd36}/SHA256SUMS
+  unpack: etcd-v{etcd36}-linux-{arch}/{program}
+  programs: [etcd, etcdctl, etcdutl]
+- name: etcd-3.5
+  only: etcd-3.5
+  url: https://github.com/etcd-io/etcd/releases/download/v{etcd35}/etcd-v{etcd35}-linux-{arch}.tar.gz
+  checksums: https://github.com/etcd-io/etcd/releases/download/v{etcd35}/SHA256SUMS
+  unpack: etcd-v{etcd35}-linux-{arch}/{program}
+  programs: [etcd, etcdctl, etcdutl]
+- name: etcd-3.7
+  only: etcd-3.7
+  url: https://github.com/etcd-io/etcd/releases/download/v{etcd37}/etcd-v{etcd37}-linux-{arch}.tar.gz
+  checksums: https://github.com/etcd-io/etcd/releases/download/v{etcd37}/SHA256SUMS
+  unpack: etcd-v{etcd37}-linux-{arch}/{program}
   programs: [etcd, etcdctl, etcdutl]
 - name: coredns
-  url: https://github.com/coredns/coredns/releases/download/v1.14.7/coredns_1.14.7_linux_{arch}.tgz
+  url: https://github.com/coredns/coredns/releases/download/v{coredns}/coredns_{coredns}_linux_{arch}.tgz
+  checksums: https://github.com/coredns/coredns/releases/download/v{coredns}/coredns_{coredns}_linux_{arch}.tgz.sha256
   unpack: "{program}"
   programs: [coredns]
 - name: metallb-controller
@@ -189,10 +206,10 @@ images:
 - { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /etc/protocols, /etc/services] }
 # For the modes iptables and ipvs. The official image has these programs anyway.
 - { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /usr/sbin/ipset, /etc/protocols, /etc/services], iptables: true, packages: [nftables, conntrack, ipset, iptables, netbase], only: iptables }
-- { reference: "registry.k8s.io/etcd:3.6.16-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl] }
-- { reference: "registry.k8s.io/etcd:3.5.36-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.5 }
-- { reference: "registry.k8s.io/etcd:3.7.4-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }
-- { reference: "registry.k8s.io/coredns/coredns:v1.14.7", program: coredns, path: /coredns, entrypoint: [/coredns] }
+- { reference: "registry.k8s.io/etcd:{etcd36}-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl] }
+- { reference: "registry.k8s.io/etcd:{etcd35}-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.5 }
+- { reference: "registry.k8s.io/etcd:{etcd37}-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }
+- { reference: "registry.k8s.io/coredns/coredns:v{coredns}", program: coredns, path: /coredns, entrypoint: [/coredns] }
 # If the programs are compiled, this one is in src/bundle/pause.ts. With the official name, containerd can pull a replacement if the image is deleted.
 - { reference: "registry.k8s.io/pause:3.10.2", program: pause, path: /pause, entrypoint: [/pause], user: "65535:65535" }
 - { reference: "registry.k8s.io/e2e-test-images/agnhost:{agnhost}", program: agnhost, path: /agnhost, entrypoint: [/agnhost] }

@@ -6,11 +6,12 @@
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { canRunLocally } from '../base/architecture.js'
+import { completeVersions } from '../config/component-versions.js'
 import { problemError } from '../model/problem.js'
 import { readBaseImage } from './base-layers.js'
 import type { BinaryLocations, BundleBuildContext } from './binaries.js'
 import type { ReadyBundle } from './bundle.js'
-import type { BundleSpec } from './bundle-spec.js'
+import { type BundleSpec, getBundleEtcdMinor } from './bundle-spec.js'
 import { computeCacheKey } from './cache-key.js'
 import { unpackDebian } from './debian-packages.js'
 import { withImageStore } from './image-store.js'
@@ -42,8 +43,8 @@ const imagePackages = ['nftables', 'conntrack', 'netbase']
  * building new ones needs a Debian mirror.
  */
 export const assembleBundle = async (
-  { kubernetesVersion, optional = [], kubernetesDigest }: BundleSpec,
-  { source, labels: binaryLabels }: BinaryLocations,
+  { kubernetesVersion, optional = [], kubernetesDigest, componentVersions }: BundleSpec,
+  { source, labels: binaryLabels, downloadDigests = {} }: BinaryLocations,
   context: BundleBuildContext,
   {
     forLab = true,
@@ -225,7 +226,9 @@ export const assembleBundle = async (
     versions,
     source,
     optional,
+    componentVersions: completeVersions(componentVersions, getBundleEtcdMinor({ optional })),
     ...(kubernetesDigest ? { kubernetesDigest } : {}),
+    ...(Object.keys(downloadDigests).length > 0 ? { downloadDigests } : {}),
     ...(forLab ? { rootfs, containerd: join(cache.getPath(store.label), 'root') } : {}),
     layer: join(cache.getPath(layer.label), 'root'),
     binaries: Object.fromEntries(

@@ -6,11 +6,13 @@ import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import type { Source } from './bundle.js'
+import type { BundleSpec } from './bundle-spec.js'
 import type { Cache } from './cache.js'
 import { compileModules, moduleLabel } from './from-modules.js'
 import { downloadReleases, type ReleaseOptions, releaseLabel } from './from-releases.js'
 import { canCompile, readGoVersion } from './go-build.js'
 import type { Pins } from './pins.js'
+import { fetchPublishedDigest } from './release-files.js'
 import { runTaskGroup } from './task-group.js'
 
 export interface BundleBuildContext {
@@ -20,6 +22,8 @@ export interface BundleBuildContext {
   pins: Pins
   emit: Emit
   options: ReleaseOptions
+  /** As in `BundleSpec`. */
+  downloadDigests?: BundleSpec['downloadDigests']
 }
 
 /** Where the binaries of one source are in the cache, or will be. */
@@ -27,26 +31,61 @@ export interface BinaryLocations {
   source: Source
   /** Label of the artefact that contains each binary, by binary name. */
   labels: ReadonlyMap<string, string>
+  /** As in `Bundle`. */
+  downloadDigests?: Record<string, string> | undefined
 }
 
 /**
  * Selects the Go modules to compile and the releases to download. An optional add-on (`only`) that
- * has no release is compiled with either source.
+ * has no release is compiled with either source, and a version that is not pinned is downloaded.
  */
 const splitPins = (
   source: Source,
   { modules, releases, processor }: Pins,
 ): Pick<Pins, 'modules' | 'releases'> => {
   const releasedBinaries = releases.flatMap(({ programs }) => programs)
-  const modulesToCompile = modules.filter(
-    ({ only, programs }) =>
-      source === 'modules' || (only && !programs.some(({ as }) => releasedBinaries.includes(as))),
-  )
+  const modulesToCompile = modules
+    .filter(
+      ({ only, programs }) =>
+        source === 'modules' || (only && !programs.some(({ as }) => releasedBinaries.includes(as))),
+    )
+    .filter(({ module }) => module !== '')
+  const unpinnedBinaries = listUnpinnedBinaries({ modules })
 
   return {
     modules: modulesToCompile.map((pin) => ({ ...pin, processor })),
-    releases: source === 'modules' ? [] : releases,
+    releases: releases.filter(
+      ({ programs }) =>
+        source === 'releases' || programs.some((name) => unpinnedBinaries.includes(name)),
+    ),
   }
+}
+
+/** The binaries of the components whose versions are not pinned, other than Kubernetes. */
+export const listUnpinnedBinaries = ({ modules }: Pick<Pins, 'modules'>): string[] =>
+  modules
+    .filter(({ module }) => module === '')
+    .flatMap(({ programs }) => programs.map(({ as }) => as))
+
+/** The pins of only the projects that these binaries belong to. */
+export const selectProjects = (pins: Pins, names: readonly string[]): Pins => ({
+  ...pins,
+  modules: pins.modules.filter(({ programs }) => programs.some(({ as }) => names.includes(as))),
+  releases: pins.releases.filter(({ programs }) => programs.some((name) => names.includes(name))),
+})
+
+/** Finds the digests that releases.sum lacks: the desired ones, or else the published ones. */
+const resolveDigests = async (
+  source: Source,
+  { pins, options, downloadDigests }: BundleBuildContext,
+): Promise<Record<string, string>> => {
+  const digests: Record<string, string> = {}
+  for (const { url, checksums } of splitPins(source, pins).releases) {
+    if (!url || !checksums) continue
+    digests[url] = downloadDigests?.[url] ?? (await fetchPublishedDigest(url, options, checksums))
+  }
+
+  return digests
 }
 
 /**
@@ -86,9 +125,18 @@ export const withBinaries = async <T>(
   context: BundleBuildContext,
   use: (binaries: BinaryLocations, context: BundleBuildContext) => Promise<T>,
 ): Promise<T> => {
-  const { cache, dir, pins, emit, options } = context
-  const binaries = await locateBinaries(source, pins, dir)
+  const { cache, dir, emit, options } = context
   try {
+    const downloadDigests = await resolveDigests(source, context)
+    const pins = {
+      ...context.pins,
+      releases: context.pins.releases.map((pin) => {
+        const digest = downloadDigests[pin.url ?? '']
+        return digest ? { ...pin, digest } : pin
+      }),
+    }
+    const binaries = { ...(await locateBinaries(source, pins, dir)), downloadDigests }
+
     const [result] = await runTaskGroup(options.signal, (signal) => {
       const taskOptions = { ...options, signal }
       const { modules, releases } = splitPins(source, pins)

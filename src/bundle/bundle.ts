@@ -1,3 +1,5 @@
+import type { ComponentVersions } from '../model/settings/component-versions.js'
+
 /**
  * Everything that the machines of a cluster are created from, on this computer's disk. Paths are
  * absolute.
@@ -9,7 +11,7 @@ export interface Bundle {
    * the local architecture.
    */
   processor?: string
-  /** Version of each binary, for example {"kubelet": "v1.36.3"}. */
+  /** Version of each binary, for example {"kubelet": "v1.36.8"}. */
   versions: Record<string, string>
   /** Debian root file system. Absent in a bundle that was built only for existing hosts. */
   rootfs?: string
@@ -29,6 +31,8 @@ export interface Bundle {
   digest: string
   /** Digest of the binaries of an unpinned Kubernetes version. See unpinned.ts. */
   kubernetesDigest?: string
+  /** By URL, the digests of the downloaded files for which quorate pins none. */
+  downloadDigests?: Record<string, string>
 }
 
 /** A bundle with the parts that only labs need. Building them requires root. */
@@ -50,6 +54,8 @@ export interface ReadyBundle extends Bundle {
   source: Source
   /** The optional components that it contains, such as `metallb`. */
   optional?: readonly string[]
+  /** Absent in bundles of earlier releases. */
+  componentVersions?: ComponentVersions
   /**
    * The cached artefacts that it consists of: directory name to the sha256 of its manifest.json.
    */

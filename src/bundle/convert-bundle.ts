@@ -5,7 +5,7 @@
 import { describeError } from '../base/describe-error.js'
 import { problemError } from '../model/problem.js'
 import { assembleBundle } from './assemble.js'
-import { type BundleBuildContext, withBinaries } from './binaries.js'
+import { type BundleBuildContext, selectProjects, withBinaries } from './binaries.js'
 import type { ReadyBundle } from './bundle.js'
 import { toBundleSpec } from './bundle-spec.js'
 import { chooseSources } from './choose-source.js'
@@ -50,6 +50,8 @@ type PreviousBundle = Pick<
   | 'images'
   | 'optional'
   | 'kubernetesDigest'
+  | 'componentVersions'
+  | 'downloadDigests'
 > &
   Partial<Pick<ReadyBundle, 'versions'>>
 
@@ -80,24 +82,10 @@ const fetchBinaries = async (
 ): Promise<ReadonlyMap<string, string>> => {
   if (names.length === 0) return new Map()
 
-  const modules = pins.modules.filter(({ programs }) =>
-    programs.some(({ as }) => names.includes(as)),
-  )
-  const releases = pins.releases.filter(({ programs }) =>
-    programs.some((name) => names.includes(name)),
-  )
-  const sources = await chooseSources(
-    'auto',
-    { ...pins, releases },
-    context.emit,
-    context.options.signal,
-  )
+  const projects = selectProjects(pins, names)
+  const sources = await chooseSources('auto', projects, context.emit, context.options.signal)
 
-  return withBinaries(
-    sources,
-    { ...context, pins: { ...pins, modules, releases } },
-    async ({ labels }) => labels,
-  )
+  return withBinaries(sources, { ...context, pins: projects }, async ({ labels }) => labels)
 }
 
 /**
@@ -161,9 +149,14 @@ export const convertBundle = async (
     buildContext,
   )
 
-  const bundle = await assembleBundle(desired, { source, labels }, buildContext, {
-    forLab,
-    previous: equivalentBundle,
-  })
+  const bundle = await assembleBundle(
+    desired,
+    { source, labels, downloadDigests: previous.downloadDigests },
+    buildContext,
+    {
+      forLab,
+      previous: equivalentBundle,
+    },
+  )
   await writeReadyBundle(cache.root, key, bundle)
 }

@@ -2,13 +2,18 @@
 // builds it. "Pins" are the fixed versions in bundle.yaml. An "unpinned" Kubernetes version is one
 // that quorate has no digests for. A "label" is the name of an artefact's directory in the cache.
 
-import { getVersionDetails, isPinned } from '../config/versions.js'
+import { getVersionDetails } from '../config/versions.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import { assembleBundle, getParentLabel } from './assemble.js'
-import { type BinaryLocations, type BundleBuildContext, withBinaries } from './binaries.js'
+import {
+  type BinaryLocations,
+  type BundleBuildContext,
+  selectProjects,
+  withBinaries,
+} from './binaries.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
-import type { BundleSpec } from './bundle-spec.js'
+import { type BundleSpec, hasDesiredDownloads, hasPinnedKubernetes } from './bundle-spec.js'
 import { type Cache, openCache } from './cache.js'
 import { chooseSources } from './choose-source.js'
 import { ensurePauseBinary } from './pause.js'
@@ -20,6 +25,7 @@ import {
   readyKey,
   writeReadyBundle,
 } from './ready.js'
+import { type CachedBinaries, findCachedBinaries } from './reuse.js'
 import { ensureRootfs } from './rootfs.js'
 import { asDiskFull, coldBuildBytes, requireSpace } from './space.js'
 import { runTaskGroup } from './task-group.js'
@@ -75,11 +81,23 @@ export const prepareBundle = async (
     options: { waiting: onLockWait, ...(options.signal ? { signal: options.signal } : {}) },
   })
 
-  const desired = { kubernetesVersion, optional, processor, kubernetesDigest: unpinned?.digest }
+  const { componentVersions, downloadDigests } = options
+  const desired = {
+    kubernetesVersion,
+    optional,
+    processor,
+    componentVersions,
+    downloadDigests,
+    kubernetesDigest: unpinned?.digest,
+  }
   const key = await readyKey(desired, pinsDirectory)
   const acceptedSources = expandSource(options.source)
   const cachedBundle = await readReadyBundle(cache.root, key, acceptedSources)
-  if (cachedBundle && (!forLab || isForLabs(cachedBundle))) {
+  if (
+    cachedBundle &&
+    hasDesiredDownloads(cachedBundle, desired) &&
+    (!forLab || isForLabs(cachedBundle))
+  ) {
     // New clusters get the Kubernetes binaries of the most recently written bundle. If the user
     // chose these binaries explicitly, rewrite this bundle to make it the default.
     const isExplicitChoice =
@@ -95,8 +113,14 @@ export const prepareBundle = async (
 
   // Choose the sources before the build starts, so that nothing is downloaded if Go is missing.
   const requestedSource = cachedBundle?.source ?? options.source
-  const binaries: BinariesPlan = previous
-    ? { isCached: true, locations: getBinaries(previous) }
+  const cachedBinaries = previous
+    ? getBinaries(previous)
+    : await findCachedBinaries(desired, pins, acceptedSources, {
+        root: cache.root,
+        dir: pinsDirectory,
+      })
+  const binaries: BinariesPlan = cachedBinaries
+    ? { isCached: true, locations: cachedBinaries }
     : { isCached: false, sources: await chooseSources(requestedSource, pins, emit, options.signal) }
 
   await requireSpace(cache.root, options.neededBytes ?? coldBuildBytes)
@@ -109,6 +133,7 @@ export const prepareBundle = async (
         cache: countingCache,
         dir: pinsDirectory,
         pins,
+        downloadDigests,
         emit,
         options: { signal, waiting: onLockWait },
       }),
@@ -123,7 +148,7 @@ export const prepareBundle = async (
 
 /** The binaries are either in the cache already, or come from the first source that works. */
 type BinariesPlan =
-  | { isCached: true; locations: BinaryLocations }
+  | { isCached: true; locations: CachedBinaries }
   | { isCached: false; sources: [Source, ...Source[]] }
 
 interface BuildPlan {
@@ -142,16 +167,16 @@ const startBuildTasks = (
   context: BundleBuildContext,
 ): [bundle: Promise<ReadyBundle>, rootfs: Promise<unknown>] => {
   const assemble = async (
-    { source, labels }: BinaryLocations,
+    { labels, ...origin }: BinaryLocations,
     attemptContext: BundleBuildContext,
   ): Promise<ReadyBundle> => {
     const binaryLabels = new Map([...labels, ...(unpinnedLabels ?? [])])
-    const locations = { source, labels: await ensurePauseBinary(binaryLabels, attemptContext) }
+    const locations = { ...origin, labels: await ensurePauseBinary(binaryLabels, attemptContext) }
     return assembleBundle(desired, locations, attemptContext, { forLab, previous })
   }
 
   const bundleTask = binaries.isCached
-    ? assemble(binaries.locations, context)
+    ? downloadMissing(binaries.locations, context).then((locations) => assemble(locations, context))
     : withBinaries(binaries.sources, context, assemble)
 
   const { cache, pins, emit, options } = context
@@ -161,6 +186,20 @@ const startBuildTasks = (
     : Promise.resolve()
 
   return [bundleTask, rootfsTask]
+}
+
+const downloadMissing = async (
+  { missing, ...cached }: CachedBinaries,
+  context: BundleBuildContext,
+): Promise<BinaryLocations> => {
+  if (missing.length === 0) return cached
+
+  const pins = selectProjects(context.pins, missing)
+  return withBinaries(['releases'], { ...context, pins }, async ({ labels, downloadDigests }) => ({
+    source: cached.source,
+    labels: new Map([...cached.labels, ...labels]),
+    downloadDigests: { ...cached.downloadDigests, ...downloadDigests },
+  }))
 }
 
 /** Reports only the first wait, because another build usually locks several needed artefacts. */
@@ -189,9 +228,9 @@ const ensureUnpinnedBinaries = async (
   context: Pick<BundleBuildContext, 'cache' | 'emit' | 'options'>,
 ): Promise<{ labels: BinaryLocations['labels']; digest: string } | undefined> => {
   const { kubernetesVersion: version, folder: binariesDirectory } = options
-  const pins = isPinned(version)
+  const pins = hasPinnedKubernetes(options)
     ? undefined
-    : await readPins(version, pinsDirectory, options.processor)
+    : await readPins(version, pinsDirectory, options.processor, options.componentVersions)
   const unpinned = pins?.unpinned
   if (!unpinned && binariesDirectory !== undefined) {
     throw problemError('version-is-pinned', { version })
@@ -217,22 +256,29 @@ const findPreviousBundle = async (
   pinsDirectory: string,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
-  const { kubernetesVersion, kubernetesDigest, processor } = desired
+  const { kubernetesVersion, kubernetesDigest, processor, downloadDigests } = desired
   const digest = await contentKey(await readSelectedPins(desired, pinsDirectory), pinsDirectory)
   const match = await findBundleWithSameBinaries(
     root,
-    { digest, kubernetesDigest, processor },
+    { digest, kubernetesDigest, processor, downloadDigests },
     sources,
   )
-  if (match || isPinned(kubernetesVersion)) return match
+  if (match || hasPinnedKubernetes(desired)) return match
 
   const baseVersion = getVersionDetails(kubernetesVersion).base
-  const baseSpec = { ...desired, kubernetesVersion: baseVersion, kubernetesDigest: undefined }
+  const baseSpec = {
+    ...desired,
+    kubernetesVersion: baseVersion,
+    kubernetesDigest: undefined,
+    componentVersions: { ...desired.componentVersions, unpinnedKubernetes: [] },
+  }
   return findPreviousBundle(baseSpec, root, pinsDirectory, sources)
 }
 
-const getBinaries = ({ source, binaries }: ReadyBundle): BinaryLocations => ({
+const getBinaries = ({ source, binaries, downloadDigests }: ReadyBundle): CachedBinaries => ({
   source,
+  downloadDigests,
+  missing: [],
   labels: new Map(Object.entries(binaries).map(([name, path]) => [name, getParentLabel(path)])),
 })
 

@@ -24,7 +24,7 @@ export interface ReleaseOptions extends ProduceOptions {
 }
 
 /** The name of the cache directory for a release's binaries. */
-export const releaseLabel = (pin: ReleasePin): string =>
+export const releaseLabel = ({ checksums: _, ...pin }: ReleasePin): string =>
   `${pin.name}-${computeCacheKey('release', pin)}`
 
 /** Parallel downloads: enough to use the bandwidth, few enough for a server. */

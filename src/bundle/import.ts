@@ -5,11 +5,10 @@
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { canRunLocally, supportedArchitectures, toGoArch } from '../base/architecture.js'
-import { isSupported } from '../config/versions.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, readBundleArchive } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
-import { getBundleArchitecture } from './bundle-spec.js'
+import { canBuildBundle, getBundleArchitecture, toBundleSpec } from './bundle-spec.js'
 import { type Cache, type ProduceOptions, syncTree } from './cache.js'
 import { convertBundle } from './convert-bundle.js'
 import type { ArchiveOptions } from './export.js'
@@ -69,7 +68,7 @@ export const importBundle = async (
   const currentBundles = readyFiles.filter((_, i) => isCurrent[i])
   const outdatedBundles = readyFiles
     .map(([, bundle]) => bundle)
-    .filter((bundle, i) => !isCurrent[i] && isSupported(bundle.kubernetesVersion))
+    .filter((bundle, i) => !isCurrent[i] && canBuildBundle(toBundleSpec(bundle)))
   if (currentBundles.length + outdatedBundles.length === 0) {
     const reason = `it holds Kubernetes ${index.kubernetesVersion}, which this version of quorate does not offer`
     throw problemError('invalid-bundle-archive', { path, reason })

@@ -13,7 +13,10 @@ import type { Pins } from './pins.js'
  */
 export const snapshotPath = 'usr/local/share/quorate/empty-etcd.db'
 
-export const getBinaryVersions = ({ modules, unpinned }: Pins): Record<string, string> =>
+export const getBinaryVersions = ({
+  modules,
+  unpinned,
+}: Pick<Pins, 'modules' | 'unpinned'>): Record<string, string> =>
   Object.fromEntries([
     ...(unpinned?.release.programs.map((name) => [name, unpinned.version]) ?? []),
     ...modules.flatMap((module) =>

@@ -74,7 +74,12 @@ export const listBundle = async (
   const bundle = cachedBundles.at(-1)?.bundle
   const labBundle = cachedBundles.findLast((cached) => isForLabs(cached.bundle))?.bundle
   const pins = selectPins(
-    await readPins(kubernetesVersion, dir, architecture),
+    await readPins(
+      kubernetesVersion,
+      dir,
+      architecture,
+      cachedBundles.at(-1)?.desired.componentVersions,
+    ),
     cachedBundles.at(-1)?.desired ?? {},
   )
 

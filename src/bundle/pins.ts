@@ -9,16 +9,18 @@ import { parse } from 'yaml'
 import { getDefaultArch } from '../base/architecture.js'
 import { memo } from '../base/memo.js'
 import { sha256 } from '../base/sha256.js'
+import { completeVersions, pinnedModules } from '../config/component-versions.js'
 import {
   getVersionDetails,
-  isPinned,
   isSupported,
   parseVersion,
   supportedVersions,
 } from '../config/versions.js'
 import { problemError } from '../model/problem.js'
+import { type HeldVersions, versionedComponents } from '../model/settings/component-versions.js'
+import { etcdMinors } from '../model/settings/etcd.js'
 import { packageFile } from '../package.js'
-import type { BundleSpec } from './bundle-spec.js'
+import { type BundleSpec, canBuildBundle, hasPinnedKubernetes } from './bundle-spec.js'
 
 /** Content of bundle/bundle.yaml for one Kubernetes version and one architecture. */
 export interface Pins {
@@ -41,7 +43,10 @@ export interface Pins {
 /** A Go module, and the binaries (`programs`) that are compiled from it. */
 export interface ModulePin {
   name: string
-  /** Directory with go.mod and go.sum below bundle/. */
+  /**
+   * Directory with go.mod and go.sum below bundle/. Empty for a version that is not pinned, which
+   * is always downloaded.
+   */
   module: string
   cgo?: boolean
   tags?: string[]
@@ -80,9 +85,11 @@ export const moduleDigests = async (
   modules: readonly string[],
 ): Promise<[file: string, digest: string][]> => {
   const names = await Promise.all(
-    modules.map(async (module) =>
-      (await listModuleFiles(join(dir, module))).map((name) => `${module}/${name}`),
-    ),
+    modules
+      .filter(Boolean)
+      .map(async (module) =>
+        (await listModuleFiles(join(dir, module))).map((name) => `${module}/${name}`),
+      ),
   )
 
   return Promise.all(
@@ -104,6 +111,8 @@ export interface ReleasePin {
   image?: string
   /** Digest of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
   digest?: string
+  /** URL of the checksum that the project publishes. Only while there is no `digest`. */
+  checksums?: string
   /** The path of each binary inside the archive or image. `{program}` stands for its name. */
   unpack?: string
   /**
@@ -153,18 +162,48 @@ const readDigests = async (dir: string): Promise<Map<string, string>> => {
   return digests
 }
 
-/** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
-export const getPinPlaceholders = (kubernetesVersion: string): Readonly<Record<string, string>> => {
-  if (!isSupported(kubernetesVersion)) {
-    throw problemError('version-not-in-bundle', {
-      have: supportedVersions,
-      want: kubernetesVersion,
+type PinnedVersions = Pick<BundleSpec, 'kubernetesVersion' | 'componentVersions'>
+
+/** For example, {runc} is a version and {runcModule} its directory. {etcd36} is a patch of 3.6. */
+const getComponentPlaceholders = (held: HeldVersions | undefined): Record<string, string> => {
+  const entries = etcdMinors.flatMap((minor) => {
+    const versions = completeVersions(held, minor)
+
+    return versionedComponents.flatMap((name) => {
+      const key = name === 'etcd' ? `etcd${minor.replace('.', '')}` : name
+      return [
+        [key, versions[name]],
+        [`${key}Module`, JSON.stringify(pinnedModules[name][versions[name]] ?? '')],
+      ]
     })
+  })
+
+  return Object.fromEntries(entries)
+}
+
+/** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
+export const getPinPlaceholders = (desired: PinnedVersions): Readonly<Record<string, string>> => {
+  const { kubernetesVersion, componentVersions } = desired
+  if (!canBuildBundle(desired)) {
+    throw problemError(
+      'version-not-in-bundle',
+      isSupported(kubernetesVersion)
+        ? { have: `etcd ${etcdMinors.join(', ')}`, want: `with etcd ${componentVersions?.etcd}` }
+        : { have: supportedVersions, want: kubernetesVersion },
+    )
   }
 
   const { module, released, agnhost } = getVersionDetails(kubernetesVersion)
   const minor = String(parseVersion(kubernetesVersion).minor)
-  return { version: kubernetesVersion.slice(1), minor, module, released, agnhost }
+  const version = kubernetesVersion.slice(1)
+  return {
+    version,
+    minor,
+    module,
+    released,
+    agnhost,
+    ...getComponentPlaceholders(componentVersions),
+  }
 }
 
 /** Parsing YAML is slow, and a plan needs the pins once for each node. */
@@ -178,9 +217,10 @@ export const readPins = async (
   kubernetesVersion: string,
   dir: string = pinsDir,
   processor = getDefaultArch(),
+  componentVersions: HeldVersions = {},
 ): Promise<Pins> => {
   const values: Record<string, string> = {
-    ...getPinPlaceholders(kubernetesVersion),
+    ...getPinPlaceholders({ kubernetesVersion, componentVersions }),
     arch: processor,
   }
   const [text, digests] = await Promise.all([
@@ -194,14 +234,17 @@ export const readPins = async (
   const pins: Pins = { ...structuredClone(await parsePins(filledText)), processor }
 
   const releases = pins.releases.map((pin) => withDigest({ ...pin, processor }, digests))
-  if (isPinned(kubernetesVersion)) return { ...pins, releases }
+  if (hasPinnedKubernetes({ kubernetesVersion, componentVersions })) return { ...pins, releases }
 
   // An unpinned version takes only Kubernetes from its own release. The Go modules are those of the
   // pinned version on which it is based.
   const release = releases.find(({ name }) => name === 'kubernetes')
   if (!release) throw new Error('bundle.yaml has no release of Kubernetes')
 
-  const { modules } = await readPins(getVersionDetails(kubernetesVersion).base, dir, processor)
+  const { modules } = await readPins(getVersionDetails(kubernetesVersion).base, dir, processor, {
+    ...componentVersions,
+    unpinnedKubernetes: [],
+  })
   return {
     ...pins,
     modules: modules.map((module) => ({
@@ -215,15 +258,13 @@ export const readPins = async (
 
 const withDigest = (pin: ReleasePin, digests: Map<string, string>): ReleasePin => {
   const digest = digests.get(pin.image ?? pin.url ?? '')
-  return digest ? { ...pin, digest } : pin
+  const { checksums: _, ...rest } = pin
+  return digest ? { ...rest, digest } : pin
 }
 
 let commonPins: Pins | undefined
 
-/**
- * The pins that all Kubernetes versions share. Cached, because the files of every etcd member need
- * them.
- */
+/** bundle.yaml with its placeholders. Cached, because the files of every etcd member need it. */
 const readCommonPins = (): Pins => {
   commonPins ??= parse(readFileSync(`${pinsDir}/bundle.yaml`, 'utf8')) as Pins
   return commonPins
@@ -235,31 +276,24 @@ export const listInstalledBinaryPaths = (): string[] =>
     names.map((name) => `${directory}/${name}`),
   )
 
-const selectCommonPins = (part: string | undefined): Pins =>
-  selectPins(readCommonPins(), { optional: part ? [part] : [] })
-
-/** Version of a component that is not part of Kubernetes, in a bundle with this optional part. */
-export const getComponentVersion = (
-  name: 'etcd' | 'coredns' | 'containerd',
-  part?: string,
-): string | undefined =>
-  selectCommonPins(part)
-    .modules.flatMap((module) => module.programs)
-    .find((binary) => binary.as === name)?.version
-
-/** Image of a component that is not part of Kubernetes, in a bundle with this optional part. */
+/** The image of a component that is not part of Kubernetes, by default the newest pinned. */
 export const getComponentImage = (
   name: 'etcd' | 'coredns',
-  part?: string,
+  version = completeVersions()[name],
 ): { reference: string; tag: string } => {
-  const reference = selectCommonPins(part).images.find((image) => image.program === name)?.reference
-  if (!reference) throw new Error(`the bundle has no image of ${name}`)
+  const template = readCommonPins().images.find((image) => image.program === name)?.reference
+  if (!template) throw new Error(`the bundle has no image of ${name}`)
+
+  const reference = template.replace(/\{\w+\}/, version)
   return { reference, tag: reference.slice(reference.lastIndexOf(':') + 1) }
 }
 
 /** The pins of the parts that a cluster needs. Throws version-not-in-bundle. */
 export const readSelectedPins = async (desired: BundleSpec, dir: string = pinsDir): Promise<Pins> =>
-  selectPins(await readPins(desired.kubernetesVersion, dir, desired.processor), desired)
+  selectPins(
+    await readPins(desired.kubernetesVersion, dir, desired.processor, desired.componentVersions),
+    desired,
+  )
 
 /**
  * Selects the parts that this cluster needs. An optional part replaces the default part that has

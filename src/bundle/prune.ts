@@ -8,6 +8,7 @@ import type { Cache } from './cache.js'
 import { listCompressedLabels } from './compressed.js'
 import { listLabOnlyLabels } from './lab-rootfs.js'
 import { listReadyBundles, readyFileName } from './ready.js'
+import { listUsableBundles } from './reuse.js'
 
 export interface CachePruneResult {
   /** Labels of the artefacts that are not used. */
@@ -52,7 +53,7 @@ const countFreedBytes = async (directories: readonly string[]): Promise<number> 
 }
 
 /**
- * Deletes the artefacts that neither a bundle of this quorate version nor a lab uses. Artefacts
+ * Deletes the artefacts that belong neither to a bundle that this release can use nor to a lab. Artefacts
  * that appear in the mount table also stay, because running lab machines use them as overlay
  * layers, which must not change.
  */
@@ -61,7 +62,9 @@ export const pruneCache = async (
   { used, pinsDir, dryRun = false }: PruneOptions,
 ): Promise<CachePruneResult> => {
   const objectsDir = join(cache.root, 'objects')
-  const ready = await listReadyBundles(cache.root, pinsDir)
+  const currentBundles = await listReadyBundles(cache.root, pinsDir)
+  // A cluster that an earlier release has built still needs its bundle, until it is upgraded.
+  const ready = [...currentBundles, ...(await listUsableBundles(cache.root, pinsDir))]
   const bundleLabels = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
   const neededLabels = new Set([
     ...bundleLabels,

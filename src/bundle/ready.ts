@@ -10,9 +10,16 @@ import { replaceFile } from '../base/atomic-file.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError } from '../base/trace.js'
 import { compareVersions } from '../config/version-change.js'
-import { isPinned, isSupported, kubernetesVersions } from '../config/versions.js'
+import { kubernetesVersions } from '../config/versions.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
-import { type BundleSpec, getBundleArchitecture, toBundleSpec } from './bundle-spec.js'
+import {
+  type BundleSpec,
+  canBuildBundle,
+  getBundleArchitecture,
+  hasDesiredDownloads,
+  hasPinnedKubernetes,
+  toBundleSpec,
+} from './bundle-spec.js'
 import { cacheRoot } from './cache.js'
 import { computeCacheKey } from './cache-key.js'
 import { getBinaryVersions } from './layer.js'
@@ -50,7 +57,7 @@ export const contentKey = async (
  * warm start fast.
  */
 export const readyKey = async (desired: BundleSpec, dir: string = pinsDir): Promise<string> => {
-  const values = getPinPlaceholders(desired.kubernetesVersion)
+  const values = getPinPlaceholders(desired)
   const otherVersionModules = Object.values(kubernetesVersions)
     .map(({ module }) => module)
     .filter((module) => module !== values.module)
@@ -65,7 +72,7 @@ export const readyKey = async (desired: BundleSpec, dir: string = pinsDir): Prom
 
   const { optional = [] } = desired
   const extraInputs = optional.filter((name) => name !== 'metallb').sort()
-  if (!isPinned(desired.kubernetesVersion)) extraInputs.push(desired.kubernetesDigest ?? '')
+  if (!hasPinnedKubernetes(desired)) extraInputs.push(desired.kubernetesDigest ?? '')
 
   return computeCacheKey(
     recipeVersion,
@@ -132,7 +139,9 @@ export const readReadyBundle = async (
 }
 
 /** The ready bundles of all quorate versions, newest first. */
-const listStoredBundles = async (root: string): Promise<{ key: string; bundle: ReadyBundle }[]> => {
+export const listStoredBundles = async (
+  root: string,
+): Promise<{ key: string; bundle: ReadyBundle }[]> => {
   const names = existsSync(root) ? await readdir(root) : []
   const reads = names.sort().map(async (name) => {
     const [, key, source] = /^ready-([0-9a-f]+)-(\w+)\.json$/.exec(name) ?? []
@@ -175,12 +184,15 @@ export const findBundleWithSameBinaries = async (
     digest,
     kubernetesDigest,
     processor,
-  }: Pick<Bundle, 'digest'> & Pick<BundleSpec, 'kubernetesDigest' | 'processor'>,
+    downloadDigests,
+  }: Pick<Bundle, 'digest'> &
+    Pick<BundleSpec, 'kubernetesDigest' | 'processor' | 'downloadDigests'>,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
   const stored = (await listBundlesByArchitecture(root, processor)).filter(
     (bundle) =>
       sources.includes(bundle.source) &&
+      hasDesiredDownloads(bundle, { downloadDigests }) &&
       (kubernetesDigest ?? bundle.kubernetesDigest) === bundle.kubernetesDigest,
   )
 
@@ -223,7 +235,7 @@ export const isCurrentReadyFile = async (
   bundle: ReadyBundle,
   dir?: string,
 ): Promise<boolean> =>
-  isSupported(bundle.kubernetesVersion) &&
+  canBuildBundle(toBundleSpec(bundle)) &&
   name === readyFileName(await readyKey(toBundleSpec(bundle), dir), bundle.source)
 
 /**
@@ -252,7 +264,7 @@ export const listReadyBundles = async (
 
 /** The bundle of a cluster, if it is ready. Creates nothing. */
 export const findBundle = async (desired: BundleSpec): Promise<ReadyBundle | undefined> => {
-  const [latest] = isPinned(desired.kubernetesVersion)
+  const [latest] = hasPinnedKubernetes(desired)
     ? []
     : await listBundlesWithKubernetes(cacheRoot(), desired)
 
@@ -280,6 +292,8 @@ export const getBundleContent = async (
 export const findBinaries = async (
   desired: BundleSpec,
 ): Promise<Bundle['binaries'] | undefined> => {
+  if (!canBuildBundle(desired)) return undefined
+
   const bundle = await findBundle(desired)
   if (bundle) return bundle.binaries
 

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { problemError } from '../model/problem.js'
 import { fetchContentLength, getText, type HttpOptions } from './http.js'
 import type { ReleasePin } from './pins.js'
@@ -49,16 +50,25 @@ export const listReleaseFiles = async (
   ]
 }
 
-/** Kubernetes publishes the checksum of each file next to it. Throws download-failed. */
+/**
+ * Reads the digest of a file from the checksums that its project publishes: a checksum alone, or
+ * the output of `sha256sum` for several files. Throws download-failed.
+ */
 export const fetchPublishedDigest = async (
   upstreamUrl: string,
   options: HttpOptions,
+  checksumsUrl = `${upstreamUrl}.sha512`,
 ): Promise<string> => {
-  const url = `${toMirrorUrl(upstreamUrl)}.sha512`
-  const [checksum] = /^[0-9a-f]{128}\b/.exec((await getText(url, options)).text.trim()) ?? []
+  const url = toMirrorUrl(checksumsUrl)
+  const { text } = await getText(url, options)
+  const fileName = basename(upstreamUrl)
+  const [, checksum] =
+    [...text.matchAll(/^\s*([0-9a-f]{128}|[0-9a-f]{64})(?:[ \t]+\*?(\S+))?\s*$/gm)].find(
+      ([, , name = '-']) => name === '-' || basename(name) === fileName,
+    ) ?? []
   if (!checksum) {
-    throw problemError('download-failed', { url, reason: 'the response is not a checksum' })
+    throw problemError('download-failed', { url, reason: `it has no checksum of ${fileName}` })
   }
 
-  return `sha512:${checksum}`
+  return `sha${checksum.length * 4}:${checksum}`
 }

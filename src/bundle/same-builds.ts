@@ -1,5 +1,6 @@
 import { memo } from '../base/memo.js'
-import { optionalPartNames } from './bundle-spec.js'
+import type { HeldVersions } from '../model/settings/component-versions.js'
+import { type BundleSpec, optionalPartNames } from './bundle-spec.js'
 import { type Pins, pinsDir, readPins, selectPins } from './pins.js'
 import { contentKey } from './ready.js'
 import { sameBinariesAs } from './same-binaries.js'
@@ -21,11 +22,15 @@ const withEarlierImages = (pins: Pins): Pins => ({
 })
 
 /**
- * The digests of all bundles for this version that share the same core binaries. They differ only
+ * The digests of all bundles for these versions that share the same core binaries. They differ only
  * in optional parts or image tags.
  */
-export const digestsWithSameBuilds = memo(async (kubernetesVersion: string): Promise<string[]> => {
-  const pins = await readPins(kubernetesVersion)
+export const digestsWithSameBuilds = (desired: BundleSpec): Promise<string[]> =>
+  listDigests(JSON.stringify([desired.kubernetesVersion, desired.componentVersions ?? {}]))
+
+const listDigests = memo(async (versions: string): Promise<string[]> => {
+  const [kubernetesVersion, componentVersions] = JSON.parse(versions) as [string, HeldVersions]
+  const pins = await readPins(kubernetesVersion, pinsDir, undefined, componentVersions)
   const digests = await Promise.all(
     listSubsets(optionalPartNames).flatMap((optional) =>
       (optional.includes('local-path') ? [pins, withEarlierImages(pins)] : [pins]).map((variant) =>

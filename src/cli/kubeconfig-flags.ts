@@ -41,7 +41,7 @@ export const findDefaultKubeconfig = ({ env, cwd }: Context): string | undefined
   return list?.split(delimiter).some(exists) ? list : undefined
 }
 
-/** Prints the notes about a kubeconfig where no progress is shown. By default, only warnings. */
+/** Prints notes where no progress is shown. By default, only warnings. */
 export const createNotePrinter =
   ({ err, errPalette }: Context, showsInfo = false): Emit =>
   (event) => {

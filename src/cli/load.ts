@@ -5,6 +5,7 @@ import type { CachePruneResult } from '../bundle/prune.js'
 import type { LoadedFile } from '../config/load-together.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
+import type { HeldVersions } from '../model/settings/component-versions.js'
 import type { watchCluster } from '../operate/watch/watch.js'
 import type { Operations } from './operations.js'
 
@@ -72,6 +73,8 @@ export interface BundleBuild {
   folder?: string
   /** The add-ons requested with --with. They match the values of `only` in bundle.yaml. */
   optional?: readonly string[]
+  /** The versions requested with --with. */
+  componentVersions?: HeldVersions
   emit: Emit
   signal: AbortSignal
   /** `modules` compiles from Go modules, `releases` downloads the official binaries. */

@@ -4,13 +4,6 @@ import { defaultEtcdMinor, type EtcdMinor } from '../model/settings/etcd.js'
 export const getEtcdMinor = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor =>
   etcd.version ?? defaultEtcdMinor
 
-/**
- * The optional bundle part that contains this etcd minor version. Undefined for the default
- * version, which every bundle contains.
- */
-export const getEtcdBundlePart = (minor: EtcdMinor): string | undefined =>
-  minor === defaultEtcdMinor ? undefined : `etcd-${minor}`
-
 /** Returns 6 for `3.6` and for `v3.6.16`. */
 export const parseMinorNumber = (version: string): number =>
   Number(/^v?\d+\.(\d+)/.exec(version)?.[1])

@@ -236,10 +236,14 @@ const loadText = (
     ...withHostNames(convert(wire, files), original),
     ...(hosted ? { hosted } : {}),
   }
-  const cluster = withAbsentFields(inFile, wire, findSpecs?.(inFile.name))
+  const recorded = findSpecs?.(inFile.name)
+  const cluster = withAbsentFields(inFile, wire, recorded)
+
+  // A later release may have upgraded the cluster. It can still be read, but gets no bundle.
+  const runsVersion = recorded?.latest.kubernetesVersion === cluster.kubernetesVersion
   const problems = sortByPosition(
     [...migration.findings, ...hostFindings, ...validate({ cluster, wire, files })].map(locate),
-  )
+  ).filter(({ code }) => !runsVersion || code !== problemCodes['unknown-kubernetes-version'])
 
   return problems.some((problem) => problem.severity === 'error')
     ? { problems }

@@ -19,6 +19,8 @@ import {
   timingNames,
 } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
+import type { HeldVersions } from '../model/settings/component-versions.js'
+import type { EtcdMinor } from '../model/settings/etcd.js'
 import { sections } from '../model/settings/sections.js'
 
 /** Requires a schema for each field, so that the compiler finds a missing one. */
@@ -120,6 +122,13 @@ export const clusterRecord: z.ZodType<Cluster> = record<
   name: text,
   kubernetesVersion: text,
   versionByDefault: z.literal(true).optional(),
+  heldVersions: record<HeldVersions>({
+    containerd: text.optional(),
+    runc: text.optional(),
+    etcd: text.optional(),
+    coredns: text.optional(),
+    unpinnedKubernetes: texts.optional(),
+  }).optional(),
   endpoint: record<Cluster['endpoint']>({
     address: text,
     port: number,
@@ -147,6 +156,8 @@ export const clusterRecord: z.ZodType<Cluster> = record<
     }).optional(),
     usedFrom: z.enum(['stacked', 'external-etcd']).optional(),
     ...sections.etcd,
+    // Also that of a later release, so that its clusters can be read. No bundle exists for them.
+    version: (text.regex(/^\d+\.\d+$/) as z.ZodType<EtcdMinor>).optional(),
   }),
   dns: record<Cluster['dns']>({ replicas: number, ...sections.dns }),
   ...sections.spec,

@@ -15,6 +15,7 @@ export const toYaml = (cluster: Cluster): string => {
     controlPlane,
     versionByDefault: _,
     localFiles: __,
+    heldVersions: ___,
     ...rest
   } = cluster
 

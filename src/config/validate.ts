@@ -63,7 +63,7 @@ import {
   serviceSubnetSize,
   subnetSyntax,
 } from './rules/subnets.js'
-import { knownVersion } from './rules/version.js'
+import { knownComponentVersions, knownVersion } from './rules/version.js'
 import {
   componentsWorkAcrossSubnets,
   machinesInZoneSubnets,
@@ -131,6 +131,7 @@ const rules: readonly Rule[] = [
   hardenedProfile,
   keptParts,
   knownVersion,
+  knownComponentVersions,
 ]
 
 /** Runs all cross-field rules on a cluster file that has passed schema validation. */

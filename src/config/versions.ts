@@ -13,20 +13,27 @@ export interface PinnedVersion {
 
 /**
  * By version, oldest first. `scripts/add-kubernetes` creates the directory and the entry for
- * another version.
+ * another version. The versions of earlier releases stay, because clusters still run them.
  */
 export const kubernetesVersions: Readonly<Record<string, PinnedVersion>> = {
   'v1.36.3': { module: 'kubernetes', released: '2026-07-22T18:07:38Z', agnhost: '2.63.0' },
   'v1.37.3': { module: 'kubernetes-1.37.3', released: '2026-11-25T10:39:40Z', agnhost: '2.66.1' },
 }
 
-/** The pinned versions. */
-export const knownVersions: readonly string[] = Object.keys(kubernetesVersions)
+const toMinorPrefix = (version: string): string => version.replace(/\d+$/, '')
 
-export const isPinned = (version: string): boolean => knownVersions.includes(version)
+/** The newest pinned patch of each minor version, oldest first. */
+export const knownVersions: readonly string[] = [
+  ...new Map(Object.keys(kubernetesVersions).map((key) => [toMinorPrefix(key), key])).values(),
+]
+
+export const isPinned = (version: string): boolean => Object.hasOwn(kubernetesVersions, version)
 
 interface MinorVersion {
-  /** The pinned version that supplies the probe's agnhost to patches that are not pinned. */
+  /**
+   * The pinned version that supplies the probe's agnhost to patches that are not pinned. Another
+   * one would change the bundle of every cluster with such a patch.
+   */
   base: string
   /**
    * API versions that were removed since the previous minor version. An upgrade requires that no
@@ -49,6 +56,7 @@ const minorVersions: Readonly<Record<number, MinorVersion>> = {
   35: { base: 'v1.36.3', removedApis: ['storagemigration.k8s.io/v1alpha1'] },
   36: { base: 'v1.36.3', removedApis: ['scheduling.k8s.io/v1alpha1'] },
   37: { base: 'v1.37.3', removedApis: ['scheduling.k8s.io/v1alpha2'] },
+  38: { base: 'v1.37.3', removedApis: [] },
 }
 
 export const supportedMinors: readonly number[] = Object.keys(minorVersions).map(Number)
@@ -77,14 +85,14 @@ export const isSupported = (version: string): boolean =>
   supportedMinors.includes(parseVersion(version).minor)
 
 /**
- * Details of a supported version. A version that is not pinned gets the `PinnedVersion` fields of
- * its `base`. An older version, as in an observed cluster, is treated as the oldest supported one.
+ * Details of a version. One that is not pinned gets the `PinnedVersion` fields of its `base`. An
+ * older or newer version, as in an observed cluster, is treated as the nearest supported one.
  */
 export const getVersionDetails = (version: string): PinnedVersion & MinorVersion => {
-  const minor = minorVersions[Math.max(parseVersion(version).minor, Math.min(...supportedMinors))]
-  const base = isPinned(version) ? version : (minor?.base ?? '')
-  const pinned = kubernetesVersions[base]
-  if (!minor || !pinned) throw new Error(`no Kubernetes ${version} in this quorate`)
+  const nearest = supportedMinors.findLast((minor) => minor <= parseVersion(version).minor)
+  const minor = minorVersions[nearest ?? Math.min(...supportedMinors)]
+  const pinned = kubernetesVersions[isPinned(version) ? version : (minor?.base ?? '')]
+  if (!minor || !pinned) throw new Error(`Kubernetes ${version} has no pinned base`)
 
-  return { ...pinned, ...minor, base }
+  return { ...pinned, ...minor }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Observation } from './observation.js'
+import type { HeldVersions } from './settings/component-versions.js'
 import type { Settings } from './settings/sections.js'
 
 export type Role = 'control-plane' | 'etcd' | 'worker' | 'balancer'
@@ -146,6 +147,11 @@ export interface Cluster extends Settings<'spec'> {
    * keeps its current version (see operate/access/).
    */
   versionByDefault?: true
+  /**
+   * The versions that a running cluster has in place of the pinned ones. They come from its record,
+   * and not from the file (see config/component-versions.ts).
+   */
+  heldVersions?: HeldVersions
   /**
    * The control plane endpoint for all clients: the virtual IP, or the user's own load balancer.
    * `also` lists additional endpoints, served while clients migrate from one to another. If the

@@ -1,9 +1,8 @@
 import type { Source } from '../bundle/bundle.js'
-import { getDesiredBundleSpec } from '../bundle/bundle-spec.js'
+import { getDesiredBundleSpec, hasPinnedKubernetes } from '../bundle/bundle-spec.js'
 import { chooseSources } from '../bundle/choose-source.js'
 import { readSelectedPins } from '../bundle/pins.js'
 import { findBundle } from '../bundle/ready.js'
-import { isPinned } from '../config/versions.js'
 import type { Cluster } from '../model/cluster.js'
 
 /**
@@ -16,7 +15,7 @@ export const hasRepairedNft = async (
   source: Source | 'auto',
   signal: AbortSignal,
 ): Promise<boolean> => {
-  if (!isPinned(cluster.kubernetesVersion)) return false
+  if (!hasPinnedKubernetes(getDesiredBundleSpec(cluster))) return false
   if (source !== 'auto') return source === 'releases'
 
   const desired = getDesiredBundleSpec(cluster)

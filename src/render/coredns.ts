@@ -1,5 +1,6 @@
 import { getComponentImage } from '../bundle/pins.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { getComponentVersions } from '../config/component-versions.js'
 import { getTiming } from '../config/timing.js'
 import type { Cluster } from '../model/cluster.js'
 import { desiredDnsReplicas, dnsScheduling, dnsLabels as labels } from './coredns-scheduling.js'
@@ -125,7 +126,10 @@ const buildDeployment = (cluster: Cluster): KubernetesObject => ({
     template: {
       metadata: {
         labels,
-        annotations: { ...versionAnnotation('coredns'), ...forwardsAnnotation(cluster) },
+        annotations: {
+          ...versionAnnotation(getComponentVersions(cluster).coredns),
+          ...forwardsAnnotation(cluster),
+        },
       },
       spec: {
         priorityClassName: 'system-cluster-critical',
@@ -134,7 +138,7 @@ const buildDeployment = (cluster: Cluster): KubernetesObject => ({
         containers: [
           {
             name: 'coredns',
-            image: getComponentImage('coredns').reference,
+            image: getComponentImage('coredns', getComponentVersions(cluster).coredns).reference,
             ...container,
             ...(cluster.dns.resources ? { resources: cluster.dns.resources } : {}),
             env: [

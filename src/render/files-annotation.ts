@@ -1,5 +1,4 @@
 import { sha256 } from '../base/sha256.js'
-import { getComponentVersion } from '../bundle/pins.js'
 
 /** Short enough to read, long enough to be unique. */
 export const computeShortDigest = (value: unknown): string =>
@@ -22,9 +21,6 @@ export const caAnnotation = (certificates: unknown): Record<string, string> => (
  * Annotation with the version of a component. Updates compare it, because earlier versions of
  * quorate gave these images the tags of other versions.
  */
-export const versionAnnotation = (
-  component: 'etcd' | 'coredns',
-  version = getComponentVersion(component),
-): Record<string, string> => ({
-  'quorate.dev/version': version ?? '',
+export const versionAnnotation = (version: string): Record<string, string> => ({
+  'quorate.dev/version': version,
 })

@@ -5,6 +5,7 @@ import { stringify } from 'yaml'
 import { toDurationString } from '../base/duration.js'
 import { mergeDeeply } from '../base/merge.js'
 import { getComponentImage } from '../bundle/pins.js'
+import { getComponentVersions } from '../config/component-versions.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
 import {
@@ -245,7 +246,7 @@ const clusterConfiguration = (
       dnsDomain: cluster.network.dnsDomain,
     },
     dns: {
-      imageTag: getComponentImage('coredns').tag,
+      imageTag: getComponentImage('coredns', getComponentVersions(cluster).coredns).tag,
       ...(hasCoredns(cluster) ? {} : { disabled: true }),
     },
     ...(hasKubeProxy(cluster) ? {} : { proxy: { disabled: true } }),
@@ -405,7 +406,7 @@ export const renderEtcdPatch = (
   stringify({
     metadata: {
       annotations: {
-        ...versionAnnotation('etcd', selectEtcdImage(cluster).version),
+        ...versionAnnotation(selectEtcdImage(cluster).version),
         'quorate.dev/kubelet': `v1.${parseVersion(cluster.kubernetesVersion).minor}`,
       },
     },

@@ -109,10 +109,13 @@ export const mixedBundleStamp = 'programs of several bundles\n'
  * versions match.
  */
 export const listSameBuildStamps = async (
-  { kubernetesVersion }: Cluster,
+  { kubernetesVersion, heldVersions, componentVersions }: Cluster,
   { keep }: MachineSpec,
 ): Promise<string[]> => {
-  const digests = await digestsWithSameBuilds(kubernetesVersion)
+  const digests = await digestsWithSameBuilds({
+    kubernetesVersion,
+    componentVersions: { ...heldVersions, ...componentVersions },
+  })
   return [
     mixedBundleStamp,
     ...digests.flatMap((digest) =>

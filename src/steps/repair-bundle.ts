@@ -4,7 +4,7 @@
 
 import { basename } from 'node:path'
 import { getDesiredBundleSpec } from '../bundle/bundle-spec.js'
-import { listInstalledBinaryPaths, readPins, selectPins } from '../bundle/pins.js'
+import { listInstalledBinaryPaths, readSelectedPins } from '../bundle/pins.js'
 import { getMachineByName } from '../machine/ssh-fleet.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { InterruptedService } from '../model/plan.js'
@@ -66,8 +66,7 @@ const listDeletedImages = async (ctx: StepContext, facts: MachineFacts): Promise
   if (exit !== 0) return []
 
   const storedImages = stdout.split('\n')
-  const pins = await readPins(ctx.cluster.kubernetesVersion)
-  const { images } = selectPins(pins, getDesiredBundleSpec(ctx.cluster))
+  const { images } = await readSelectedPins(getDesiredBundleSpec(ctx.cluster))
 
   return images
     .filter(

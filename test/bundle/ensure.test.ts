@@ -13,7 +13,7 @@ describe('ensureBundle', () => {
   it('rejects an unknown version before it does anything', async () => {
     const failure = ensure({ kubernetesVersion: 'v1.99.0' })
     await expect(failure).rejects.toMatchObject({
-      problem: { code: 'Q2009', data: { have: 'any patch of v1.31 to v1.37', want: 'v1.99.0' } },
+      problem: { code: 'Q2009', data: { have: 'any patch of v1.31 to v1.38', want: 'v1.99.0' } },
     })
     expect(await readdir(dir)).toEqual(['pins'])
   })

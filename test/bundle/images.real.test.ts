@@ -14,7 +14,6 @@ import { openCache } from '../../src/bundle/cache.js'
 import { prepareBundle } from '../../src/bundle/ensure.js'
 import { readPins, selectPins } from '../../src/bundle/pins.js'
 import { findBundle, writeReadyBundle } from '../../src/bundle/ready.js'
-import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
 import { defaults } from '../../src/config/defaults.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
@@ -150,10 +149,7 @@ it.skipIf(!bundle)(
       images,
     }
 
-    await writeReadyBundle(cache.root, 'abc', {
-      ...previous,
-      digest: sameBinariesAs[bundle.digest],
-    })
+    await writeReadyBundle(cache.root, 'abc', previous)
     vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://127.0.0.1:1/debian')
     vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
 

@@ -1,24 +1,31 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { stringify } from 'yaml'
-import { getDesiredBundleSpec, optionalPartNames } from '../../src/bundle/bundle-spec.js'
+import {
+  getDesiredBundleSpec,
+  optionalPartNames,
+  toBundleSpec,
+} from '../../src/bundle/bundle-spec.js'
 import { listImageBinaries } from '../../src/bundle/images.js'
 import { getBinaryVersions } from '../../src/bundle/layer.js'
-import { pinsDir, readPins, selectPins } from '../../src/bundle/pins.js'
+import { pinsDir, readPins, readSelectedPins, selectPins } from '../../src/bundle/pins.js'
 import { contentKey } from '../../src/bundle/ready.js'
 import { parseReference } from '../../src/bundle/registry.js'
 import { fillBinaryName, toMirrorUrl } from '../../src/bundle/release-url.js'
 import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
-import { knownVersions } from '../../src/config/versions.js'
+import { getUnrecordedVersions, pinnedModules } from '../../src/config/component-versions.js'
+import { knownVersions, kubernetesVersions } from '../../src/config/versions.js'
 import { builtInAddons } from '../../src/features/addons/render/built-in.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { renderEtcdPatch } from '../../src/render/kubeadm.js'
 import { stacked } from '../render/support/clusters.js'
 
-describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
+const firstVersions = getUnrecordedVersions('3.6')
+
+describe.each(Object.keys(kubernetesVersions))('the pins of Kubernetes %s', async (version) => {
   const pins = selectPins(await readPins(version), {
     optional: optionalPartNames.filter((name) => !name.startsWith('etcd-')),
   })
@@ -153,7 +160,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     const tags = { etcd, coredns }
 
     for (const metallb of [false, true]) {
-      const currentPins = selectPins(await readPins(version), {
+      const currentPins = selectPins(await readPins(version, pinsDir, undefined, firstVersions), {
         optional: metallb ? ['metallb'] : [],
       })
       const images = currentPins.images.map((image) => ({
@@ -186,10 +193,11 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     }
   })
 
-  it('contain the digest of every release, for both architectures', async () => {
+  it('contain the digest of every release or the URL of its checksum, for both architectures', async () => {
     for (const arch of ['amd64', 'arm64']) {
-      for (const { url, digest } of (await readPins(version, pinsDir, arch)).releases) {
-        expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
+      for (const { url, digest, checksums } of (await readPins(version, pinsDir, arch)).releases) {
+        if (checksums) expect(dirname(checksums)).toBe(dirname(url))
+        else expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
         expect(url ?? arch).toContain(arch)
       }
     }
@@ -233,11 +241,39 @@ it('another minor version of etcd replaces the binaries and the image of the com
   const { etcd, etcdctl, etcdutl } = getBinaryVersions(pins)
   expect([etcd, etcdctl, etcdutl]).toEqual([expect.stringMatching(/^v3\.7\./), etcd, etcd])
   expect(pins.modules.filter(({ name }) => name.startsWith('etcd'))).toHaveLength(1)
-  expect(pins.releases.filter(({ programs }) => programs.includes('etcd'))).toEqual([])
+  expect(pins.releases.filter(({ programs }) => programs.includes('etcd'))).toMatchObject([
+    { url: expect.stringContaining(etcd), digest: expect.any(String) },
+  ])
   expect(pins.images.filter(({ program }) => program === 'etcd')).toMatchObject([
     { reference: `registry.k8s.io/etcd:${etcd.slice(1)}-0` },
   ])
-  expect(await readFile(`${pinsDir}/etcd-3.7/go.mod`, 'utf8')).toContain(
-    `go.etcd.io/etcd/server/v3 ${etcd} `,
+  expect(
+    await readFile(`${pinsDir}/${pinnedModules.etcd[etcd.slice(1)]}/go.mod`, 'utf8'),
+  ).toContain(`go.etcd.io/etcd/server/v3 ${etcd} `)
+})
+
+it.each([
+  ['v1.37.3', [], '75e8935af80507b1ed281481'],
+  ['v1.36.3', [], 'af11bba438f94bd93225fc6d'],
+  ['v1.37.3', ['metallb', 'etcd-3.7'], 'f5739d0a2018de09d50a94d8'],
+  ['v1.34.3', ['etcd-3.5'], 'ebad9b0467ec52609033ab97'],
+])(
+  'the bundle of release 0.4.0 for %s %j keeps its digest, so that its clusters need no new one',
+  async (kubernetesVersion, optional, digest) => {
+    const desired = toBundleSpec({ kubernetesVersion, optional, binaries: {} })
+    const pins = await readSelectedPins({ ...desired, processor: 'amd64' })
+
+    expect(await contentKey(pins, pinsDir)).toBe(digest)
+    expect(pins.releases.filter((release) => !release.digest)).toEqual([])
+  },
+)
+
+it.each(
+  Object.entries(pinnedModules).flatMap(([name, modules]) =>
+    Object.entries(modules).map(([version, module]) => [name, version, module]),
+  ),
+)('%s %s is the version in bundle/%s', async (name, version, module) => {
+  expect(await readFile(join(pinsDir, module, 'go.mod'), 'utf8')).toMatch(
+    new RegExp(`^\\t\\S+[/.]${name}(\\.io/etcd/server)?(/v\\d)? v${version}\\b`, 'm'),
   )
 })

@@ -18,6 +18,7 @@ import { listBundle } from '../../src/bundle/list.js'
 import { readPins } from '../../src/bundle/pins.js'
 import { findBundle, listReadyBundles, readyKey, writeReadyBundle } from '../../src/bundle/ready.js'
 import { ensureUnpinned } from '../../src/bundle/unpinned.js'
+import { defaults } from '../../src/config/defaults.js'
 import { startReleaseServer } from './support/release-server.js'
 
 const version = 'v1.37.99'
@@ -188,7 +189,7 @@ describe('a directory', () => {
   })
 })
 
-const base = await findBundle({ kubernetesVersion: 'v1.37.3' })
+const base = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
 
 it.skipIf(!base?.rootfs)(
   'a bundle takes only Kubernetes from the directory, and each cluster finds its own binaries',

@@ -263,6 +263,8 @@ const effects: Record<string, Effect> = {
   'spec.network.plugin.manifest': { value: 'plugin.yaml', text: 'my-plugin' },
   'spec.virtualRouterId': { value: 198, text: 'virtual_router_id 198' },
   'spec.etcd.version': { value: 3.7, text: 'image: registry.k8s.io/etcd:3.7.' },
+  'spec.componentVersions.etcd': { value: '3.6.90', text: 'image: registry.k8s.io/etcd:3.6.90-0' },
+  'spec.componentVersions.coredns': { value: '1.14.90', text: 'coredns/coredns:v1.14.90' },
   'spec.etcd.ownDisk': { value: true, text: '/var/lib/etcd/.own-disk' },
   'spec.etcd.allowEvenMembers': {
     value: true,
@@ -610,6 +612,8 @@ describe('every field of the cluster file has an effect', () => {
       // These need an API server: test/features/addons/steps/sets.real.test.ts and
       // test/features/addons/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
+      // These select binaries: test/bundle/component-versions.test.ts.
+      .filter((path) => !/^spec\.componentVersions\.(containerd|runc)$/.test(path))
       // This orders the steps: test/plan/rollout.test.ts.
       .filter((path) => !path.startsWith('spec.rollout.'))
       // These need containerd: test/steps/registries.real.test.ts.

@@ -21,7 +21,7 @@ const completeFile = renderInitialClusterFile({
   )
   .replace(
     '  machines:\n',
-    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { version: "3.7", extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22, jump: bastion }\n  machines:\n',
+    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { version: "3.6", extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22, jump: bastion }\n  machines:\n',
   )
   .replace(
     '  machines:\n',
@@ -45,7 +45,7 @@ const completeFile = renderInitialClusterFile({
   )
   .replace(
     '  dns:',
-    '  kubelet: { config: {}, extraArgs: {} }\n  kubeProxy: { enabled: true, config: {} }\n  rollout: { maxUnavailable: 2 }\n  cloudProvider: external\n  dns:',
+    '  kubelet: { config: {}, extraArgs: {} }\n  kubeProxy: { enabled: true, config: {} }\n  rollout: { maxUnavailable: 2 }\n  componentVersions: { containerd: 2.4.9, runc: 1.5.9, etcd: 3.6.9, coredns: 1.14.9 }\n  cloudProvider: external\n  dns:',
   )
   .replace(
     'roles: [worker] }\n',

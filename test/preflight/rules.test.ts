@@ -59,6 +59,23 @@ const findProblems = (overrides: string | Partial<HostFacts>, machine = cp): str
   )
 }
 
+it.each([
+  ['2.4.2', ['apparmor-denies-signals (warning)']],
+  ['2.4.4', []],
+])(
+  'warns of stacked AppArmor profiles only if containerd %s denies their signals',
+  (containerd, expected) => {
+    const subject = {
+      cluster: { ...cluster, componentVersions: { containerd } },
+      machine: cp,
+      facts: buildFacts(cp.address, 'apparmor stacks\n'),
+      allowUntestedOs: false,
+    }
+
+    expect(toProblemNames(rules.flatMap((rule) => rule(subject)))).toEqual(expected)
+  },
+)
+
 it('parses the facts of a host', () => {
   expect(
     buildFacts(
@@ -145,7 +162,6 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ cgroupVersion: 1 }, ['cgroup-version-1']],
   [{ selinux: true }, ['selinux-enforcing (warning)']],
   ['reboots 02:00\n', ['host-reboots-itself (warning)']],
-  ['apparmor stacks\n', ['apparmor-denies-signals (warning)']],
   ['overcommit 2\n', ['host-memory-strict (warning)']],
   [{ cpus: 1 }, ['one-processor (warning)']],
   [{ memoryBytes: 1024 ** 3 }, ['host-memory-small (warning)']],

@@ -270,10 +270,8 @@ describe.each(recordedReleases)('%s', (release) => {
       expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
 
       // The record has the full paths of the files that the cluster file names.
-      const recorded = JSON.stringify((await readApplied(state)).cluster).replace(
-        /\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g,
-        root,
-      )
+      const { heldVersions: _, ...spec } = (await readApplied(state)).cluster
+      const recorded = JSON.stringify(spec).replace(/\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g, root)
 
       expect(cluster).toEqual(JSON.parse(recorded))
     })

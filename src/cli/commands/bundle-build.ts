@@ -1,4 +1,3 @@
-import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import { formatElapsed } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -8,7 +7,7 @@ export const bundleBuild = defineCommand({
   path: 'bundle build',
   summary: 'Build or download all components of a cluster',
   about:
-    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A Kubernetes version that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Includes the enforcer of NetworkPolicies. Keeps finished parts, so an interrupted build continues where it stopped.',
+    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A version that is not pinned is downloaded and compared with its published checksum. That of Kubernetes can also come from a directory. Includes the enforcer of NetworkPolicies. Keeps finished parts, so an interrupted build continues where it stopped.',
   arguments: [versionArgument],
   flags: [
     {
@@ -25,8 +24,9 @@ export const bundleBuild = defineCommand({
     {
       flags: '--with <add-on>',
       about:
-        'Include an add-on, another etcd, or the binaries for other kube-proxy modes: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. Can be repeated',
+        'Include an add-on, another etcd, or the binaries for other kube-proxy modes: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. NAME=VERSION selects a version of containerd, runc, etcd or coredns. Can be repeated',
       kind: 'list',
+      open: true,
       choices: [
         'metallb',
         'metrics-server',
@@ -63,21 +63,15 @@ export const bundleBuild = defineCommand({
     const { output, from } = input.flags
     const source = input.flags.source as 'auto' | 'modules' | 'releases'
     const version = parseVersionArgument(input.args[0])
-    const addOns = [...new Set(input.flags.with as string[] | undefined)]
-    if (addOns.filter((name) => name.startsWith('etcd-')).length > 1) {
-      throw problemError('invalid-usage', {
-        command: 'bundle build',
-        what: 'a bundle has one etcd',
-        remedy: 'build one bundle for each',
-      })
-    }
+    const { parseBundleParts } = await import('../bundle-parts.js')
+    const parts = parseBundleParts((input.flags.with as string[] | undefined) ?? [])
 
     const options = {
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
       ...(input.flags.arch ? { processor: String(input.flags.arch) } : {}),
-      ...(input.flags.with ? { optional: addOns } : {}),
+      ...(input.flags.with ? parts : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
 

@@ -3,6 +3,7 @@ import { problemError } from '../../model/problem.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
+import { createNotePrinter } from '../kubeconfig-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const checkCis = async (
@@ -84,7 +85,8 @@ export const check = defineCommand({
 
     const file = resolveClusterFile(input.args[0], context)
     const { output } = input.flags
-    const runChecks = () => operations.check(file, { emit: () => {}, signal: context.signal })
+    const emit = input.flags.watch ? () => {} : createNotePrinter(context)
+    const runChecks = () => operations.check(file, { emit, signal: context.signal })
 
     const renderResults = (allResults: Awaited<ReturnType<typeof runChecks>>): string[] => {
       const results = allResults.filter(isEvaluated)

@@ -2,6 +2,7 @@ import type { EarlyStatus } from '../../operate/commands/status.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import type { StatusReport } from '../draw/status.js'
+import { createNotePrinter } from '../kubeconfig-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const status = defineCommand({
@@ -46,7 +47,7 @@ export const status = defineCommand({
         ])
 
       return operations.status(file, {
-        emit: () => {},
+        emit: input.flags.watch ? () => {} : createNotePrinter(context),
         signal: context.signal,
         withoutSetAside,
         onRequired: isDiagram ? onRequired : undefined,

@@ -1,4 +1,4 @@
-import { knownVersions, supportedVersions } from '../../config/versions.js'
+import { kubernetesVersions, supportedVersions } from '../../config/versions.js'
 import { components } from '../../model/component.js'
 import { throwIfProblems } from '../../model/problem.js'
 import { applyFlags, getDryRunExitStatus } from '../apply-result.js'
@@ -14,13 +14,13 @@ export const upgrade = defineCommand({
   path: 'upgrade',
   summary: 'Upgrade Kubernetes, or one other component, in a running cluster',
   about:
-    'Uploads the new binaries to all machines, saves a backup on this computer, and writes the new version to the cluster file. Then upgrades the control planes one after another, followed by the workers, and measures the outage. Stops if a machine does not recover. After an interruption, run the command again to continue. With --prepare, only uploads, so that the upgrade itself is shorter. With --only, updates one other component in the same way. Kubernetes and everything else stay as they are.',
+    'Uploads the new binaries to all machines, saves a backup on this computer, and writes the new version to the cluster file. Then upgrades the control planes one after another, followed by the workers, and measures the outage. It also installs the pinned containerd, runc, etcd and CoreDNS if they are newer, even if Kubernetes stays. Stops if a machine does not recover. After an interruption, run the command again to continue. With --prepare, only uploads, so that the upgrade itself is shorter. With --only, updates one other component in the same way. Kubernetes and everything else stay as they are.',
   arguments: [requiredFileArgument],
   flags: [
     {
       flags: '--to <version>',
       about: `New version, ${supportedVersions}; default: the newest possible pinned one`,
-      choices: knownVersions,
+      choices: Object.keys(kubernetesVersions),
       open: true,
     },
     { flags: '--back', about: 'Go back to the version before the last upgrade, or to --to' },

@@ -1,4 +1,7 @@
 import { isHardened } from '../../features/hardening/model.js'
+import { versionedComponents } from '../../model/settings/component-versions.js'
+import { listPinnedVersions, toMinorVersion } from '../component-versions.js'
+import { getEtcdMinor } from '../etcd-versions.js'
 import { errorAt, type Finding, formatConfigPath, warningAt } from '../finding.js'
 import {
   firstCurrentMinor,
@@ -7,7 +10,7 @@ import {
   parseVersion,
   supportedVersions,
 } from '../versions.js'
-import type { Rule } from './rule.js'
+import { joinNames, type Rule } from './rule.js'
 
 /**
  * Values for the message unknown-kubernetes-version. The hint keeps the minor version if it is
@@ -82,3 +85,22 @@ export const knownVersion: Rule = ({ cluster }) => {
     }),
   ]
 }
+
+/** quorate's configuration of a component fits only the minor versions that it pins. */
+export const knownComponentVersions: Rule = ({ cluster }) =>
+  versionedComponents.flatMap((name) => {
+    const version = cluster.componentVersions?.[name]
+    const minors = new Set(listPinnedVersions(name, getEtcdMinor(cluster)).map(toMinorVersion))
+    if (version === undefined || minors.has(toMinorVersion(version))) return []
+
+    const field = ['spec', 'componentVersions', name]
+    const reason = name === 'etcd' ? ', the minor version in spec.etcd.version' : ''
+    return [
+      errorAt('value-out-of-range', field, {
+        field: formatConfigPath(field),
+        generic: formatConfigPath(field),
+        found: version,
+        limit: `be a patch of ${joinNames([...minors], 'or')}${reason}`,
+      }),
+    ]
+  })

@@ -1,8 +1,8 @@
 // Applies the cluster file's `keep` settings to the rendered configuration. They list what stays
 // unchanged in a cluster that was adopted from kubeadm.
 
-import { getComponentImage, getComponentVersion } from '../../bundle/pins.js'
-import { getEtcdBundlePart, getEtcdMinor } from '../../config/etcd-versions.js'
+import { getComponentImage } from '../../bundle/pins.js'
+import { getComponentVersions } from '../../config/component-versions.js'
 import { limitsBackOff } from '../../config/kubelet-versions.js'
 import { type Cluster, listApiEndpoints, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, isColocated } from '../../render/endpoint.js'
@@ -58,16 +58,12 @@ const { compare } = new Intl.Collator('en', { numeric: true })
  * The image of etcd's static pods. A member is never downgraded, so a kept image
  * is used until quorate has a newer one.
  */
-export const selectEtcdImage = ({
-  keep,
-  etcd,
-}: Pick<Cluster, 'keep' | 'etcd'>): { reference: string; tag: string; version: string } => {
-  const part = getEtcdBundlePart(getEtcdMinor({ etcd }))
-  const bundledImage = {
-    ...getComponentImage('etcd', part),
-    version: getComponentVersion('etcd', part) ?? '',
-  }
-  const reference = keep?.etcdImage ?? ''
+export const selectEtcdImage = (
+  cluster: Pick<Cluster, 'keep' | 'etcd' | 'componentVersions' | 'heldVersions'>,
+): { reference: string; tag: string; version: string } => {
+  const { etcd } = getComponentVersions(cluster)
+  const bundledImage = { ...getComponentImage('etcd', etcd), version: etcd }
+  const reference = cluster.keep?.etcdImage ?? ''
   const [, tag = '', version = ''] = /:(v?(\d+\.\d+\.\d+)[\w.-]*)$/.exec(reference) ?? []
 
   return compare(version, bundledImage.version) > 0 ? { reference, tag, version } : bundledImage

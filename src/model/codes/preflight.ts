@@ -105,14 +105,12 @@ can stay enabled.`,
     message:
       'on this host, AppArmor does not let the processes of kubectl exec and of exec probes send signals',
     remedy:
-      'if your pods need that, run as root on {machine}: echo kernel.apparmor_restrict_unprivileged_unconfined=0 > /etc/sysctl.d/99-apparmor-exec.conf && sysctl -p /etc/sysctl.d/99-apparmor-exec.conf',
+      'install containerd 2.4.4 or later before {machine} joins: quorate upgrade --only containerd',
     explain: `With kernel.apparmor_restrict_unprivileged_unconfined=1, these processes get a label
 that the default profile of containerd does not match. Commands such as kill and timeout then fail,
 also in lifecycle hooks. The main process of a container is not affected.
 
-quorate does not change the setting: with 0, local users can enter any AppArmor profile, and so avoid
-Ubuntu's restriction of user namespaces. Instead, a pod can choose another profile in
-securityContext.appArmorProfile.`,
+containerd 2.4.4 corrects its profile. A node that has loaded the previous one needs a reboot.`,
     exit: 1,
   },
   'Q4229 host-memory-strict': {

@@ -1,4 +1,5 @@
 import type { z } from 'zod'
+import { componentVersionSettings } from './component-versions.js'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
@@ -25,6 +26,7 @@ export const sections = {
     ...securitySettings,
     ...egressSettings,
     ...nodeSettings,
+    ...componentVersionSettings,
     ...rolloutSettings,
     ...featureSettings,
     ...keepSettings,

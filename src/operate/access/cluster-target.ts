@@ -1,6 +1,4 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { describeUnknownVersion } from '../../config/rules/version.js'
-import { isSupported } from '../../config/versions.js'
 import { openLab } from '../../lab/lab.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { createSshFleet } from '../../machine/ssh-fleet.js'
@@ -12,12 +10,12 @@ import {
   type SshAccess,
 } from '../../model/cluster.js'
 import { hintContext } from '../../model/hint-context.js'
-import { problemError } from '../../model/problem.js'
 import { createHostsProvider } from '../provider/hosts.js'
 import { createLabProvider } from '../provider/lab.js'
 import type { Provider } from '../provider/provider.js'
 import { parseChange } from '../state/change-record.js'
 import { withRecordedLogin } from '../state/recorded-login.js'
+import { withRecordedVersions } from '../state/recorded-versions.js'
 import {
   findProviderName,
   getStateDir,
@@ -64,19 +62,15 @@ const withRunningVersion = (
   state: StateDir,
 ): Cluster => {
   const version = versionByDefault ? readRunningVersion(state) : undefined
-  if (version === undefined) return cluster
-  if (!isSupported(version)) {
-    throw problemError('unknown-kubernetes-version', describeUnknownVersion(version))
-  }
-
-  return { ...cluster, kubernetesVersion: version }
+  return version === undefined ? cluster : { ...cluster, kubernetesVersion: version }
 }
 
 /** Combines a cluster spec with its provider and local state. Opens no connections yet. */
 export const createTarget = (spec: Cluster, providerName: ProviderName): Target => {
   hintContext.place = providerName
   const state = getStateDir(spec.name, providerName)
-  const cluster = withRecordedLogin(withRunningVersion(spec, state), state)
+  const versioned = withRecordedVersions(withRunningVersion(spec, state), providerName)
+  const cluster = withRecordedLogin(versioned, state)
 
   if (providerName === 'lab') {
     const lab = openLab(cluster, getStateRoot())

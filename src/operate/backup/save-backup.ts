@@ -47,6 +47,7 @@ import {
   readApplied,
   readIntended,
 } from '../state/applied.js'
+import { formatChange } from '../state/change-record.js'
 import { getStateRoot, type StateDir } from '../state/state.js'
 import { readObservedFiles } from './observed-files.js'
 
@@ -248,8 +249,8 @@ const collectManaged = async (
 
   const texts: Record<string, string> = {
     [clusterFileName]: toYaml(applied.cluster),
-    [appliedName]: JSON.stringify(applied),
-    ...(intended ? { [intendedName]: JSON.stringify(intended) } : {}),
+    [appliedName]: formatChange(applied),
+    ...(intended ? { [intendedName]: formatChange(intended) } : {}),
     [leafCertificatesName]: leafCertificates,
     ...Object.fromEntries(Object.entries(cas).map(([name, text]) => [casDir + name, text])),
     ...(encryptionKeys ? { [encryptionKeysFileName]: encryptionKeys } : {}),

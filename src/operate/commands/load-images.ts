@@ -4,7 +4,8 @@
 import { join } from 'node:path'
 import { groupBy } from '../../base/group-by.js'
 import { fallBackTo } from '../../base/trace.js'
-import { readPins } from '../../bundle/pins.js'
+import { getComponentImage, readPins } from '../../bundle/pins.js'
+import { pinnedModules } from '../../config/component-versions.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
 import { withScratchDirectory } from '../../image/blobs.js'
 import { imageCacheDirectory } from '../../image/cache.js'
@@ -231,7 +232,12 @@ const changeImages = async (
 /** The names of the cluster's own images, for every Kubernetes version that this release lists. */
 const listSystemImages = async (): Promise<Set<string>> => {
   const pinnedArtifacts = await Promise.all(knownVersions.map((version) => readPins(version)))
-  return new Set(pinnedArtifacts.flatMap(({ images }) => images).map((image) => image.reference))
+  const componentImages = (['etcd', 'coredns'] as const).flatMap((name) =>
+    Object.keys(pinnedModules[name]).map((version) => getComponentImage(name, version)),
+  )
+
+  const images = [...pinnedArtifacts.flatMap(({ images }) => images), ...componentImages]
+  return new Set(images.map((image) => image.reference))
 }
 
 /**

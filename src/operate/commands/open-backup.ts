@@ -11,8 +11,8 @@ import { shrinkSnapshot } from '../../backup/shrink.js'
 import { type UnpackedBackup, unpackBackup } from '../../backup/unpack.js'
 import { generateTempPath, removeAbandonedTempFiles } from '../../base/atomic-file.js'
 import { fallBackTo } from '../../base/trace.js'
-import { getComponentVersion } from '../../bundle/pins.js'
-import { getEtcdBundlePart, getEtcdMinor, parseMinorNumber } from '../../config/etcd-versions.js'
+import { getComponentVersions, withHeldVersions } from '../../config/component-versions.js'
+import { parseMinorNumber } from '../../config/etcd-versions.js'
 import { nearlyFullRatio } from '../../etcd/reclaim.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problem, problemError } from '../../model/problem.js'
@@ -21,6 +21,7 @@ import { isSuccessor } from '../../pki/rotation.js'
 import { getEtcdQuotaBytes } from '../../render/etcd.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { findTargetToBackUp, withSession } from '../access/find-target.js'
+import { loadClusterOrDefault } from '../access/load.js'
 import { createBackupDecrypter, type FoundBackup, withBackup } from '../backup/find-backups.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
 import { requirePreviousMachinesGone } from '../reconcile/machines/previous-machines.js'
@@ -215,6 +216,23 @@ export const getBackupCaFiles = ({ texts }: UnpackedBackup): CaFiles => {
 export const isSameOrSuccessorCa = (files: CaFiles, previous: CaFiles): boolean =>
   isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', previous['ca.crt'] ?? '')
 
+/** Without records on this computer, the backup says which versions the file leaves open. */
+const withBackupVersions = async (
+  target: Target,
+  file: string,
+  contents: UnpackedBackup,
+): Promise<Target> => {
+  const { cluster, state } = target
+  if (cluster.observed || (await readApplied(state)) || (await readIntended(state))) return target
+
+  const saved = getBackupCluster(contents)
+  const { versionByDefault } = await loadClusterOrDefault(file, () => {})
+  const { kubernetesVersion } = versionByDefault ? saved : cluster
+  const restored = withHeldVersions({ ...cluster, kubernetesVersion }, saved.heldVersions)
+
+  return createTarget(restored, state.providerName)
+}
+
 const findBackupTarget = async (
   contents: UnpackedBackup,
   file: string | undefined,
@@ -223,7 +241,7 @@ const findBackupTarget = async (
   const { cluster, place: backupProviderName } = contents.manifest
   if (file !== undefined) {
     const target = await findTargetToBackUp(file, emit, getBackupAppliedChange(contents).cluster)
-    if (target.cluster.name === cluster) return target
+    if (target.cluster.name === cluster) return withBackupVersions(target, file, contents)
 
     throw problemError('backup-of-another-cluster', {
       name: file,
@@ -258,7 +276,7 @@ const requireCompatibleVersions = (
   versions: Manifest['versions'],
   cluster: Cluster,
 ): void => {
-  const etcdVersion = getComponentVersion('etcd', getEtcdBundlePart(getEtcdMinor(cluster))) ?? ''
+  const etcdVersion = getComponentVersions(cluster).etcd
   const pairs = [
     ['etcd', versions.etcd, etcdVersion],
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],

@@ -27,6 +27,7 @@ import { findTarget } from '../access/find-target.js'
 import type { ApplyOptions, CommandOptions } from '../options.js'
 import { createBundles } from '../reconcile/install/bundles-by-architecture.js'
 import { readApplied, readIntended } from '../state/applied.js'
+import { formatChange } from '../state/change-record.js'
 import { getStateDir } from '../state/state.js'
 
 export type SnapshotOptions = CommandOptions & Partial<Pick<ApplyOptions, 'source'>>
@@ -168,7 +169,7 @@ export const unpackSnapshot = async (
       files: { [snapshotName]: snapshotFile },
     },
     texts: {
-      [appliedName]: JSON.stringify(applied),
+      [appliedName]: formatChange(applied),
       ...(await exportEncryptionKeys(keyNames, state.pki, name)),
       ...Object.fromEntries(Object.entries(caFiles).map(([path, text]) => [casDir + path, text])),
     },

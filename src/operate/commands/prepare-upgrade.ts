@@ -144,7 +144,7 @@ const runUploads = async (goal: Goal, context: Context): Promise<PreparedMachine
   fleet.guard?.(options.requireLock)
 
   const machines = listRespondingMachines(goal, context)
-  const bundles = createBundles({ cluster: { ...cluster, machines }, fleet }, options, {
+  const bundles = createBundles({ cluster: { ...cluster, machines }, fleet, state }, options, {
     forLab: provider.provisioner !== undefined,
     recorded: await readRecordedDigest(state, cluster.kubernetesVersion),
   })

@@ -19,6 +19,7 @@ import { checkRestore } from '../backup/unfinished-restore.js'
 import { getObserveOptions } from '../change/check-steps.js'
 import { warnOfMissingProtections } from '../defaults/missing.js'
 import type { CommandOptions } from '../options.js'
+import { warnOfNewerPins } from '../reconcile/versions/newer-pins.js'
 import { type SetAsideList, withVolumes } from './set-aside.js'
 
 const setAsideTimeoutMs = 3000
@@ -93,6 +94,7 @@ export const status = (
   withSnapshot(file, options, async (session) => {
     await logIn(session, options.signal)
     const { cluster } = session
+    warnOfNewerPins(cluster, options.emit)
     const restoreChecks = cluster.observed ? [] : await checkRestore(session.state)
     const getMachine = (name: string): Machine => session.fleet.machine(name)
     let setAsideQuery: Promise<Omit<SetAsideList, 'cluster'>> | undefined
@@ -143,6 +145,7 @@ export const check = (
   withSnapshot(file, options, async (session) => {
     await logIn(session, options.signal)
     const { cluster, state } = session
+    warnOfNewerPins(cluster, options.emit)
     const symptoms = await checkUntilStable(await getObserveOptions(session))
     const results = await explainFailedChecks(session.ctx, symptoms)
     if (cluster.observed) {

@@ -1,7 +1,10 @@
-// `quorate upgrade` writes a new Kubernetes version into the cluster file and applies it. Pinned
-// versions are those that this quorate release lists. Kept components are those that an adopted
-// kubeadm cluster still runs from before its takeover, and that an upgrade replaces.
+// `quorate upgrade` writes a new Kubernetes version into the cluster file and applies it, with the
+// pinned containerd, runc, etcd and CoreDNS. Pinned versions are those that this quorate release
+// lists. Kept components are those that an adopted kubeadm cluster still runs from before its
+// takeover, and that an upgrade replaces.
 
+import { isDeepStrictEqual } from 'node:util'
+import { getComponentVersions, withUpgradedComponents } from '../../config/component-versions.js'
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
@@ -60,6 +63,19 @@ interface ResolvedUpgrade {
   save: () => Promise<void>
 }
 
+/** If no newer Kubernetes is pinned, the other components may still need an upgrade. */
+const findVersionToStayAt = (
+  running: Cluster,
+  inFile: Cluster,
+  hasVersion: boolean,
+): string | undefined => {
+  if (hasVersion || nextVersion(running.kubernetesVersion)) return undefined
+
+  const upgradedVersions = getComponentVersions(withUpgradedComponents(inFile))
+  const isCurrent = isDeepStrictEqual(upgradedVersions, getComponentVersions(running))
+  return isCurrent ? undefined : running.kubernetesVersion
+}
+
 export const resolveUpgrade = async (
   file: string,
   request: UpgradeRequest,
@@ -86,7 +102,9 @@ export const resolveUpgrade = async (
   const replacesKeptBinaries = keepsComponents(applied.cluster) && !isRollback && !isResuming
   const usesFileVersion =
     replacesKeptBinaries && (!nextVersion(runningVersion) || !keepsComponents(cluster))
-  const defaultVersion = usesFileVersion ? cluster.kubernetesVersion : undefined
+  const defaultVersion = usesFileVersion
+    ? cluster.kubernetesVersion
+    : findVersionToStayAt(applied.cluster, target.cluster, isRollback || isResuming)
   const versions = chooseVersion(runningVersion, lastUpgrade, {
     to: to ?? defaultVersion,
     back: isRollback,
@@ -110,10 +128,12 @@ export const resolveUpgrade = async (
   })
 
   const editedTarget = createTarget(editedFile.cluster, target.state.providerName)
+  // A rollback concerns only Kubernetes, and must not wait for other downloads.
+  const upgraded = isRollback ? editedTarget.cluster : withUpgradedComponents(editedTarget.cluster)
   return {
     versions,
     running: applied.cluster,
-    ...(await keepDisabledAddons(editedTarget, cluster, emit)),
+    ...(await keepDisabledAddons({ ...editedTarget, cluster: upgraded }, cluster, emit)),
     save: editedFile.save,
   }
 }

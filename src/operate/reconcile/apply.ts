@@ -20,6 +20,7 @@ import { runRounds } from './run/run-rounds.js'
 import { warnOfOtherEdits } from './validation/other-edits.js'
 import { allValidations, runValidations } from './validation/validations.js'
 import { noteVersionChange } from './versions/kubernetes.js'
+import { warnOfNewerPins } from './versions/newer-pins.js'
 
 /** The read-only part of an apply: it validates the cluster file and plans the change. */
 export const buildApplyProposal = (
@@ -73,6 +74,10 @@ export const buildApplyCommand = (
       noteVersionChange(context)
       const result = await runRounds(context, { ...scope, hasRightNameServers }, plan)
       await warnOfPinnedClients(context)
+      if (scope.addons === 'all' && context.baseline.served) {
+        warnOfNewerPins(context.target.cluster, context.options.emit)
+      }
+
       return result
     },
     getOutcome: getApplyOutcome,

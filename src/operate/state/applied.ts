@@ -10,6 +10,7 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { forgetSnapshot, oncePerPass } from '../../base/pass.js'
 import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
+import { withHeldVersions } from '../../config/component-versions.js'
 import { compareVersions } from '../../config/version-change.js'
 import { getPodNetworkMode } from '../../features/pod-network/model.js'
 import type { Fleet } from '../../machine/fleet.js'
@@ -27,7 +28,12 @@ import { casDigest } from '../../pki/cas.js'
 import { readUnfinishedRotation } from '../../pki/rotation.js'
 import { exportLeaves } from '../../pki/share-leaves.js'
 import { appliedPath, intendedPath, sharedLeavesPath } from '../../render/identity.js'
-import { type ChangeRecord, parseChange, type UnfinishedRestore } from './change-record.js'
+import {
+  type ChangeRecord,
+  formatChange,
+  parseChange,
+  type UnfinishedRestore,
+} from './change-record.js'
 import type { StateDir } from './state.js'
 import { getVersionBefore, isOlderVersion, type VersionRecord } from './version-record.js'
 
@@ -144,17 +150,19 @@ export const readRecordedDigest = async (
   version: string,
 ): Promise<string | undefined> => (await readLatestChange(state))?.kubernetesDigests?.[version]
 
+export const readDownloadDigests = async (
+  state: Pick<StateDir, 'cluster' | 'intended'>,
+): Promise<ChangeRecord['downloadDigests']> => (await readLatestChange(state))?.downloadDigests
+
 export const writeApplied = (
   { cluster }: Pick<StateDir, 'cluster'>,
   applied: ChangeRecord,
-): Promise<void> =>
-  replaceFile(cluster, JSON.stringify(applied, undefined, 2)).finally(forgetSnapshot)
+): Promise<void> => replaceFile(cluster, formatChange(applied, 2)).finally(forgetSnapshot)
 
 export const writeIntended = (
   { intended }: Pick<StateDir, 'intended'>,
   change: ChangeRecord,
-): Promise<void> =>
-  replaceFile(intended, JSON.stringify(change, undefined, 2)).finally(forgetSnapshot)
+): Promise<void> => replaceFile(intended, formatChange(change, 2)).finally(forgetSnapshot)
 
 /** Removes paths that are valid only on this computer. */
 const withoutLocalPaths = (machine: MachineSpec): MachineSpec => {
@@ -173,6 +181,8 @@ export interface RecordingContext extends Pick<ChangeRecord, 'cluster' | 'goal'>
   state: StateDir
   /** Digest of the Kubernetes binaries that the change installs, if their version is not pinned. */
   kubernetesDigest?: string | undefined
+  /** Those of the bundles that the change installs. They are added to the recorded ones. */
+  downloadDigests?: ChangeRecord['downloadDigests']
 }
 
 /** Hosts that store the records shared by operators on different computers. */
@@ -182,16 +192,29 @@ export const listCoordinationHosts = (cluster: Cluster): MachineSpec[] => {
 }
 
 /** What distinguishes one change from another. */
-type ChangeContent = Pick<ChangeRecord, 'cluster' | 'goal' | 'authorities' | 'kubernetesDigests'>
+type ChangeContent = Pick<
+  ChangeRecord,
+  'cluster' | 'goal' | 'authorities' | 'kubernetesDigests' | 'downloadDigests'
+>
+
+const mergeDownloadDigests = (
+  recorded: ChangeRecord['downloadDigests'],
+  added: ChangeRecord['downloadDigests'],
+): Pick<ChangeRecord, 'downloadDigests'> => {
+  const downloadDigests = { ...added, ...recorded }
+  return Object.keys(downloadDigests).length > 0 ? { downloadDigests } : {}
+}
 
 const readChangeContent = async ({
   cluster,
   goal,
   state,
   kubernetesDigest,
+  downloadDigests,
 }: RecordingContext): Promise<ChangeContent> => ({
-  cluster,
-  ...(goal ? { goal } : {}),
+  cluster: withHeldVersions(cluster, cluster.heldVersions),
+  ...(goal ? { goal: withHeldVersions(goal, goal.heldVersions) } : {}),
+  ...mergeDownloadDigests(await readDownloadDigests(state), downloadDigests),
   authorities: await casDigest(state.pki, cluster.etcd),
   ...(kubernetesDigest
     ? { kubernetesDigests: { [cluster.kubernetesVersion]: kubernetesDigest } }
@@ -209,6 +232,7 @@ const matchesContent = (
   )
   const hasSameCAs = change.authorities === undefined || change.authorities === content.authorities
   if (!hasSameBinaries || !hasSameCAs) return false
+  if (!isDeepStrictEqual(change.downloadDigests, content.downloadDigests)) return false
 
   return isDeepStrictEqual([change.cluster, change.goal], [content.cluster, content.goal])
 }
@@ -274,6 +298,7 @@ const buildNextChange = (
     cluster,
     ...(goal ? { goal } : {}),
     ...pickDigests([cluster.kubernetesVersion, versionChange?.from], digests),
+    ...(content.downloadDigests ? { downloadDigests: content.downloadDigests } : {}),
     ...(versionChange ? { versionChange } : {}),
     ...(unfinished?.restore ? { restore: unfinished.restore } : {}),
     ...(earlierMachines.length > 0 ? { earlier: earlierMachines } : {}),
@@ -302,7 +327,7 @@ const writeToHosts = async (
 
 const renderRecordFile = (path: string, change: ChangeRecord): FileSpec => ({
   path,
-  content: JSON.stringify({
+  content: formatChange({
     ...change,
     cluster: toShareableSpec(change.cluster),
     ...(change.goal ? { goal: toShareableSpec(change.goal) } : {}),

@@ -1,6 +1,15 @@
+import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
+import {
+  getUnrecordedVersions,
+  listAllVersions,
+  withHeldVersions,
+} from '../../config/component-versions.js'
+import { getEtcdMinor } from '../../config/etcd-versions.js'
 import { clusterRecord, machineRecord, parseRecord, record } from '../../config/record.js'
+import { isPinned } from '../../config/versions.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import type { HeldVersions } from '../../model/settings/component-versions.js'
 import { migrateRecord } from './migrations/records.js'
 import type { VersionRecord } from './version-record.js'
 
@@ -40,6 +49,8 @@ export interface ChangeRecord {
    * quorate release pins itself are not listed.
    */
   kubernetesDigests?: Record<string, string>
+  /** By URL, the digests of the downloaded releases for which quorate pins none. */
+  downloadDigests?: Record<string, string>
   /** Absent if the version never changed. */
   versionChange?: VersionRecord
   /** Only in an unfinished change. */
@@ -66,6 +77,7 @@ const schema = record<ChangeRecord>({
   cluster: clusterRecord,
   goal: clusterRecord.optional(),
   kubernetesDigests: z.record(z.string(), z.string()).optional(),
+  downloadDigests: z.record(z.string(), z.string()).optional(),
   versionChange: record<VersionRecord>({
     from: z.string(),
     to: z.string(),
@@ -79,8 +91,46 @@ const schema = record<ChangeRecord>({
   abandoned: z.array(clusterRecord).optional(),
 })
 
+const mapClusters = (change: ChangeRecord, map: (cluster: Cluster) => Cluster): ChangeRecord => ({
+  ...change,
+  cluster: map(change.cluster),
+  ...(change.goal ? { goal: map(change.goal) } : {}),
+})
+
+/** The versions of a cluster whose record lists none. */
+const inferVersions = (
+  { kubernetesDigests = {} }: ChangeRecord,
+  cluster: Cluster,
+): HeldVersions => {
+  const unpinnedKubernetes = Object.keys(kubernetesDigests).filter(isPinned)
+  return {
+    ...getUnrecordedVersions(getEtcdMinor(cluster)),
+    ...(unpinnedKubernetes.length > 0 ? { unpinnedKubernetes } : {}),
+  }
+}
+
 /**
  * Parses a change record from this computer, a host or a backup. See `parseRecord` for the errors.
  */
-export const parseChange = (text: string, file: string, machine?: string): ChangeRecord =>
-  parseRecord(schema, text, file, machine, migrateRecord)
+export const parseChange = (text: string, file: string, machine?: string): ChangeRecord => {
+  const change = parseRecord(schema, text, file, machine, migrateRecord)
+  return mapClusters(change, (cluster) =>
+    withHeldVersions(cluster, cluster.heldVersions ?? inferVersions(change, cluster)),
+  )
+}
+
+/**
+ * The text that stores a change record. It lists all versions, because the next release pins others.
+ * Those of earlier releases stay implicit, so that these can still read it.
+ */
+export const formatChange = (change: ChangeRecord, indent?: number): string => {
+  const stored = mapClusters(change, (cluster) => {
+    const { heldVersions: _, ...spec } = cluster
+    const heldVersions = listAllVersions(cluster)
+    const isImplicit = isDeepStrictEqual(heldVersions, inferVersions(change, cluster))
+
+    return isImplicit ? spec : { ...spec, heldVersions }
+  })
+
+  return JSON.stringify(stored, undefined, indent)
+}

@@ -2,8 +2,10 @@
 
 import { supportedArchitectures } from '../../base/architecture.js'
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
+import { getComponentVersions } from '../../config/component-versions.js'
 import { formatInstallCommand } from '../../machine/host-commands.js'
 import { nodes } from '../../model/cluster.js'
+import { isNewer } from '../../steps/newer-version.js'
 import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
 
@@ -106,12 +108,13 @@ export const selinux: Rule = (subject) => {
 
 /**
  * `runc exec` drops its capabilities before it enters the container's profile, so such a kernel
- * labels the process `PROFILE//&unconfined`. The signal rules of containerd do not match that label
- * (containerd/containerd#12886).
+ * labels the process `PROFILE//&unconfined`. The signal rules of containerd match that label only
+ * from 2.4.4 on (containerd/containerd#12886).
  */
 export const appArmor: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   if (!facts.stacksAppArmorProfiles) return []
+  if (!isNewer('2.4.4', getComponentVersions(cluster).containerd)) return []
 
   return nodes(cluster).includes(machine) ? [warning(subject, 'apparmor-denies-signals')] : []
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { type Cache, openCache } from '../../../src/bundle/cache.js'
 import { computeCacheKey } from '../../../src/bundle/cache-key.js'
 import { readObjectDigests, readyKey, writeReadyBundle } from '../../../src/bundle/ready.js'
+import { completeVersions } from '../../../src/config/component-versions.js'
 
 /** A directory of pins with one module and one binary, without dependencies. */
 export const tinyPins = async (
@@ -63,6 +64,7 @@ export const tinyBundle = async (root: string, pinsDir: string): Promise<Cache> 
     kubernetesVersion: 'v1.36.3',
     versions: { greet: 'v1.0.0' },
     source: 'modules',
+    componentVersions: completeVersions(),
     rootfs: join(rootfs, 'root'),
     layer: join(layer, 'root'),
     binaries: { greet: join(binDir, 'greet') },

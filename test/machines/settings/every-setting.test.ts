@@ -1,13 +1,15 @@
 import { join } from 'node:path'
 import { beforeAll, describe, it } from 'vitest'
+import { knownVersions } from '../../../src/config/versions.js'
 import { machine } from '../../support/lab/clusters.js'
 import { settings } from '../../support/settings/all.js'
 import { createSettingsLab, smallMachines } from '../../support/settings/settings-lab.js'
 
+const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-settings'
 
 const lab = createSettingsLab(name, settings, {
-  kubernetesVersion: 'v1.36.3',
+  kubernetesVersion: from,
   machines: smallMachines,
   etcd: { allowEvenMembers: true },
 })
@@ -27,8 +29,8 @@ const stages = {
   },
   'after an upgrade': async () => {
     await withMachines(smallMachines)
-    await change('upgrade', file, '--to', 'v1.37.3', '--accept-loss')
-    lab.base.kubernetesVersion = 'v1.37.3'
+    await change('upgrade', file, '--to', to, '--accept-loss')
+    lab.base.kubernetesVersion = to
   },
   'after a restore': async () => {
     const backup = JSON.parse(

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 import { getComponentImage } from '../../../src/bundle/pins.js'
+import { getUnrecordedVersions } from '../../../src/config/component-versions.js'
 import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { getJournalPath } from '../../../src/operate/state/state.js'
 import { createTestImage } from '../../image/support/images.js'
@@ -9,6 +10,7 @@ import { readRecordedEvents } from '../../releases/support/fixtures.js'
 import { clusters, machine } from '../../support/lab/clusters.js'
 import { startWriter } from '../../support/lab/writer.js'
 
+const heldVersions = getUnrecordedVersions('3.6')
 const name = 't-released'
 const lab = clusters(name)
 
@@ -26,7 +28,7 @@ it.for([...releasesWithoutFastFailover, 'e59cc6d6', '2d20957a'])(
   async (release, { skip }) => {
     skip(!hasCommit(release))
     const options = { name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }
-    const text = renderInitialClusterFile(options)
+    const text = renderInitialClusterFile(options).replace(/(kubernetesVersion: )\S+/, '$1v1.37.3')
     const file = lab.write(
       name,
       releasesWithoutFastFailover.includes(release) ? text.replace('fastFailover: true', '') : text,
@@ -56,9 +58,9 @@ it.for([...releasesWithoutFastFailover, 'e59cc6d6', '2d20957a'])(
     )
 
     expect(out.split(' ').filter((image) => image.includes('/etcd:'))).toEqual(
-      Array(3).fill(getComponentImage('etcd').reference),
+      Array(3).fill(getComponentImage('etcd', heldVersions.etcd).reference),
     )
-    expect(out.split(' ')).toContain(getComponentImage('coredns').reference)
+    expect(out.split(' ')).toContain(getComponentImage('coredns', heldVersions.coredns).reference)
     expect(await readBinaryInodes()).toBe(inodesBefore)
 
     await lab.down(name)

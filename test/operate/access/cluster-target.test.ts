@@ -106,9 +106,7 @@ it('keeps the Kubernetes version of a running cluster if its file names none', a
   // A later release may not include it any more. Another version would be an upgrade that nobody
   // asked for.
   await recordVersion('v1.30.0')
-  expect(getTargetVersion).toThrow(
-    expect.objectContaining({ problem: expect.objectContaining({ code: 'Q1901' }) }),
-  )
+  expect(getTargetVersion()).toBe('v1.30.0')
 })
 
 it('stores drill results outside of the directory that is removed with the lab', () => {

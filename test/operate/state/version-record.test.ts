@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { knownVersions } from '../../../src/config/versions.js'
 import { chooseVersion, type VersionRecord } from '../../../src/operate/state/version-record.js'
 
-const [old, next] = ['v1.36.3', 'v1.37.3']
+const [old, next] = knownVersions.slice(-2)
 const record = (from: string, to: string, ended: boolean): VersionRecord => ({ from, to, ended })
 
 describe('a change of the Kubernetes version', () => {

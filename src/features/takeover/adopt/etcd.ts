@@ -2,8 +2,7 @@
 // Anything unsupported is added to the draft as an obstacle, which stops the adoption.
 
 import { posix } from 'node:path'
-import { getComponentVersion } from '../../../bundle/pins.js'
-import { getEtcdBundlePart } from '../../../config/etcd-versions.js'
+import { completeVersions } from '../../../config/component-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
 import { findConfiguredProcess, findHostFileText } from '../../../model/discovery.js'
 import { pkiDir } from '../../../model/managed-file.js'
@@ -113,9 +112,7 @@ export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]):
   const newest = versions.sort((a, b) => compare(a.version, b.version)).at(-1)
   const minor =
     etcdMinors.find((candidate) => candidate === toMinor(newest?.version ?? '')) ?? defaultEtcdMinor
-  const isNewer =
-    newest &&
-    compare(newest.version, getComponentVersion('etcd', getEtcdBundlePart(minor)) ?? '') > 0
+  const isNewer = newest && compare(newest.version, completeVersions({}, minor).etcd) > 0
 
   return {
     version: minor === defaultEtcdMinor ? undefined : minor,

@@ -1,7 +1,7 @@
 // Step wrappers for nodes adopted from kubeadm. Such a node runs its original kubelet and
 // containerd while it has `keep` in the cluster file, and gets quorate's when `keep` is removed.
 
-import { getComponentVersion } from '../../../bundle/pins.js'
+import { getComponentVersions } from '../../../config/component-versions.js'
 import { prepareToStopMember } from '../../../etcd/stop.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
@@ -90,7 +90,7 @@ const findPodRestartReason = async (
   )
 
   const [from = 'an unknown version'] = /\d+\.\d+\.\d+/.exec(stdout) ?? []
-  const to = getComponentVersion('containerd') ?? ''
+  const to = getComponentVersions(ctx.cluster).containerd
   return takesOverContainers(from, to)
     ? undefined
     : `containerd ${to} does not take over the containers of ${from}`

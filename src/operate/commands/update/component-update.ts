@@ -4,6 +4,7 @@ import type { NewerVersion } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'
 import type { ApplyOptions, CommandOptions } from '../../options.js'
+import type { Bundles } from '../../reconcile/install/bundles-by-architecture.js'
 
 /** The new versions on one machine, or in the whole cluster. */
 export interface MachineUpdate {
@@ -29,4 +30,8 @@ export interface ComponentUpdate {
 }
 
 export type UpdateOptions = CommandOptions & Pick<ApplyOptions, 'source'>
-export type FindUpdate = (session: Session, options: UpdateOptions) => Promise<ComponentUpdate>
+export type FindUpdate = (
+  session: Session,
+  options: UpdateOptions,
+  bundles: Bundles,
+) => Promise<ComponentUpdate>

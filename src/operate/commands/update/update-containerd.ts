@@ -7,7 +7,6 @@ import { withBinarySmokeTest, withSmokeTestBaseline } from '../../../steps/smoke
 import { smokeTestPendingReason } from '../../../steps/smoke-test/pending.js'
 import { binarySmokeTestPath } from '../../../steps/smoke-test/record.js'
 import type { StepWork } from '../../../steps/step.js'
-import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
 import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
 import { uploadSelectedBinaries } from '../../reconcile/install/upload.js'
 import type { ComponentUpdate, FindUpdate } from './component-update.js'
@@ -22,7 +21,8 @@ const unit = 'containerd.service'
  */
 export const findContainerdUpdate: FindUpdate = async (
   { cluster, ctx },
-  options,
+  _options,
+  bundles,
 ): Promise<ComponentUpdate> => {
   const { bundleVersions } = await getBundleMetadata(cluster)
 
@@ -58,7 +58,6 @@ export const findContainerdUpdate: FindUpdate = async (
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     const outdatedNodes = machines
       .filter(({ versions }) => versions.length > 0)
       .map(({ machine }) => ctx.fleet.machine(machine))

@@ -7,7 +7,6 @@ import {
 } from '../../../steps/coredns/version.js'
 import { describeVersionUpdates, isNewer } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
-import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
 import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
 import { uploadImages } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
@@ -16,7 +15,7 @@ import type { FindUpdate } from './component-update.js'
  * Finds out whether this quorate release has a newer CoreDNS. Its Deployment replaces one pod after
  * another.
  */
-export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) => {
+export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, _options, bundles) => {
   const desiredVersion = (await getBundleMetadata(cluster)).bundleVersions.coredns ?? ''
 
   const findPendingUpdate = async () => {
@@ -36,7 +35,6 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) =
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     const machines = nodes(cluster).map(({ name }) => ctx.fleet.machine(name))
 
     await Promise.all(

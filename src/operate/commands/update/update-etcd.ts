@@ -8,7 +8,6 @@ import { describeVersionUpdates, planBinaryUpdate } from '../../../steps/newer-v
 import { notifyUnit } from '../../../steps/pending-units.js'
 import type { StepWork } from '../../../steps/step.js'
 import { backupBeforeChange } from '../../backup/save-backup.js'
-import { createBundles } from '../../reconcile/install/bundles-by-architecture.js'
 import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
 import { uploadImages, uploadSelectedBinaries } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
@@ -20,7 +19,7 @@ const unit = 'etcd.service'
  * Finds members whose etcd is older than this quorate release's. The update saves a local backup
  * before it changes the first member.
  */
-export const findEtcdUpdate: FindUpdate = async (session, options) => {
+export const findEtcdUpdate: FindUpdate = async (session, _options, bundles) => {
   const { cluster, ctx } = session
   const { bundleVersions } = await getBundleMetadata(cluster)
 
@@ -60,7 +59,6 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
   }
 
   const prepare = async (): Promise<void> => {
-    const bundles = createBundles({ cluster, fleet: ctx.fleet }, options)
     await bundles.main()
 
     const path = await backupBeforeChange(session, `before-etcd-${bundleVersions.etcd}`)

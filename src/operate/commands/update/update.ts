@@ -1,18 +1,22 @@
 // `quorate upgrade --only COMPONENT`: a rolling update of one component, such as etcd or
 // containerd. updates.ts lists the components.
 
+import { isDeepStrictEqual } from 'node:util'
 import { forgetSnapshot, withoutSnapshot } from '../../../base/pass.js'
+import { withHeldVersions, withUpgradedComponents } from '../../../config/component-versions.js'
 import { parseProbes } from '../../../drill/probes/application/probe.js'
 import type { CheckResult } from '../../../model/check.js'
 import type { Component } from '../../../model/component.js'
 import type { ClientStats } from '../../../model/event.js'
 import type { Plan } from '../../../model/plan.js'
 import { problemError } from '../../../model/problem.js'
+import type { VersionedComponent } from '../../../model/settings/component-versions.js'
 import { maintenanceStages } from '../../../plan/maintenance-phases.js'
 import type { PhaseScope } from '../../../plan/phases.js'
 import { createTarget, type Target, withCurrentAccess } from '../../access/cluster-target.js'
 import { findRunningTarget } from '../../access/find-target.js'
 import { requireRunning } from '../../access/require-running.js'
+import type { Session } from '../../access/session.js'
 import { createMaintenanceChecks } from '../../change/check-steps.js'
 import type { Proposal } from '../../change/command.js'
 import type { ChangeContext } from '../../change/context.js'
@@ -23,7 +27,13 @@ import { previewChange, runChange } from '../../change/path.js'
 import { requireProbedApplications } from '../../change/probed-applications.js'
 import { runAsStage } from '../../change/stages.js'
 import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../../options.js'
-import { readApplied } from '../../state/applied.js'
+import { type Bundles, createBundles } from '../../reconcile/install/bundles-by-architecture.js'
+import {
+  readApplied,
+  readIntended,
+  readRecordedDigest,
+  recordApplied,
+} from '../../state/applied.js'
 import type { ComponentUpdate, MachineUpdate, UpdateOptions } from './component-update.js'
 import { updates } from './updates.js'
 
@@ -41,6 +51,12 @@ export interface UpdateResult extends Omit<UpdatePlan, 'plan'> {
   checks: CheckResult[]
 }
 
+const versionedParts: Partial<Record<Component, readonly VersionedComponent[]>> = {
+  containerd: ['containerd', 'runc'],
+  etcd: ['etcd'],
+  coredns: ['coredns'],
+}
+
 /** Uses the last applied cluster, because a component update applies no edits from the file. */
 const findAppliedTarget = async (
   file: string | undefined,
@@ -53,7 +69,28 @@ const findAppliedTarget = async (
   const applied = await readApplied(target.state)
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
 
-  return createTarget(withCurrentAccess(target.cluster, applied.cluster), target.state.providerName)
+  // An unfinished change has its own versions, and its record must stay the last one.
+  const names = (await readIntended(target.state)) ? [] : (versionedParts[component] ?? [])
+  const cluster = withUpgradedComponents(withCurrentAccess(target.cluster, applied.cluster), names)
+  return createTarget(cluster, target.state.providerName)
+}
+
+/**
+ * Records the new versions before the first machine changes. After an interruption, every command
+ * then continues with them, instead of installing the previous ones again.
+ */
+const recordVersions = async (
+  { baseline: { applied, intended } }: ChangeContext<UpdateOptions>,
+  session: Session,
+  bundles: Bundles,
+): Promise<void> => {
+  if (!applied || intended) return
+
+  const { heldVersions } = session.cluster
+  const cluster = withHeldVersions(applied.cluster, heldVersions)
+  if (isDeepStrictEqual(cluster, applied.cluster)) return
+
+  await recordApplied({ ...session, cluster, downloadDigests: bundles.downloadDigests() })
 }
 
 const buildUpdateTree = (
@@ -71,6 +108,8 @@ const buildUpdateTree = (
   return { stages, work: { 'update/machine': work, ...checks } }
 }
 
+type FoundUpdate = ComponentUpdate & { bundles: Bundles }
+
 /**
  * Looks for the update only once; that lookup waits for an interrupted command. Requires a healthy
  * cluster, unless an interrupted update is being resumed.
@@ -78,14 +117,20 @@ const buildUpdateTree = (
 const buildUpdateProposal = (
   component: Component,
 ): Proposal<UpdateOptions> & {
-  find: (context: ChangeContext<UpdateOptions>) => Promise<ComponentUpdate>
+  find: (context: ChangeContext<UpdateOptions>) => Promise<FoundUpdate>
 } => {
-  let cachedUpdate: Promise<ComponentUpdate> | undefined
+  let cachedUpdate: Promise<FoundUpdate> | undefined
 
-  const find = ({ session, options }: ChangeContext<UpdateOptions>): Promise<ComponentUpdate> => {
+  const lookUp = async (session: Session, options: UpdateOptions): Promise<FoundUpdate> => {
+    const recorded = await readRecordedDigest(session.state, session.cluster.kubernetesVersion)
+    const bundles = createBundles(session, options, { recorded })
+    return { ...(await updates[component].find(session, options, bundles)), bundles }
+  }
+
+  const find = ({ session, options }: ChangeContext<UpdateOptions>): Promise<FoundUpdate> => {
     // The lookup may also refresh the package lists of a machine.
     cachedUpdate ??= session()
-      .then((openSession) => withoutSnapshot(() => updates[component].find(openSession, options)))
+      .then((openSession) => withoutSnapshot(() => lookUp(openSession, options)))
       .finally(forgetSnapshot)
     return cachedUpdate
   }
@@ -171,6 +216,7 @@ export const update = async (
     if (componentUpdate.prepare) {
       await runAsStage(options.emit, 'prepare', 'Preparation', componentUpdate.prepare)
     }
+    await recordVersions(context, session, componentUpdate.bundles)
 
     const runUpdate = () =>
       runTree(session, buildUpdateTree(component, componentUpdate, checkWork), plan)

@@ -11,10 +11,9 @@ import {
 } from '../../../base/architecture.js'
 import { memo } from '../../../base/memo.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
-import { getDesiredBundleSpec } from '../../../bundle/bundle-spec.js'
+import { getDesiredBundleSpec, hasPinnedKubernetes } from '../../../bundle/bundle-spec.js'
 import type { Bundle } from '../../../bundle/ensure.js'
 import { findBinaries } from '../../../bundle/ready.js'
-import { isPinned } from '../../../config/versions.js'
 import { queryArchitecture } from '../../../machine/architecture.js'
 import type { Machine } from '../../../machine/machine.js'
 import { remoteScratchRunner } from '../../../machine/remote-scratch-runner.js'
@@ -24,6 +23,7 @@ import { problemError } from '../../../model/problem.js'
 import { bundleParts, getBundlePart } from '../../../steps/binaries.js'
 import type { Target } from '../../access/cluster-target.js'
 import type { ApplyOptions } from '../../options.js'
+import { readDownloadDigests } from '../../state/applied.js'
 import { prepareClusterBundle } from './prepare-bundle.js'
 
 /**
@@ -37,6 +37,8 @@ export interface Bundles {
   main(): Promise<Bundle>
   /** The digest to store in the cluster's record, if its Kubernetes version is not pinned. */
   kubernetesDigest(): Promise<string | undefined>
+  /** The digests of downloads in the bundles built so far, also for the cluster's record. */
+  downloadDigests(): Record<string, string>
   /**
    * A runner for the bundle's binaries: local if they run on this computer, otherwise on a host.
    * With `onlyCached`, it is undefined unless the binaries are cached.
@@ -50,7 +52,7 @@ export interface Bundles {
  * unpinned Kubernetes version must have. For `forLab`, see `prepareClusterBundle`.
  */
 export const createBundles = (
-  { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
+  { cluster, fleet, state }: Pick<Target, 'cluster' | 'fleet' | 'state'>,
   options: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
   {
     forLab = false,
@@ -95,7 +97,7 @@ export const createBundles = (
    * cluster with several architectures neither verifies nor updates it.
    */
   const hasMixedDigests = async (): Promise<boolean> => {
-    if (isPinned(cluster.kubernetesVersion)) return false
+    if (hasPinnedKubernetes(getDesiredBundleSpec(cluster))) return false
 
     const architectures = await Promise.all(
       hosts.map(({ name }) => getArchitecture(fleet.machine(name)).catch(fallBackTo(undefined))),
@@ -106,15 +108,21 @@ export const createBundles = (
   const getExpectedDigest = async (): Promise<string | undefined> =>
     (await hasMixedDigests()) ? undefined : recordedDigest
 
+  const downloadDigests: Record<string, string> = {}
   let lastBuild: Promise<Bundle> | undefined
   const getBundle = memo((architecture) => {
     // Builds run one at a time, because they report progress under the same steps.
-    const build = async (): Promise<Bundle> =>
-      prepareClusterBundle(cluster, options, {
+    const build = async (): Promise<Bundle> => {
+      const bundle = await prepareClusterBundle(cluster, options, {
         forLab,
         processor: architecture,
         kubernetesDigest: await getExpectedDigest(),
+        downloadDigests: await readDownloadDigests(state),
       })
+
+      Object.assign(downloadDigests, bundle.downloadDigests)
+      return bundle
+    }
 
     lastBuild = lastBuild ? lastBuild.catch(fallBackTo(undefined)).then(build) : build()
     return lastBuild
@@ -184,6 +192,7 @@ export const createBundles = (
     main: getMainBundle,
     for: getMachineBundle,
     kubernetesDigest: getKubernetesDigest,
+    downloadDigests: () => ({ ...downloadDigests }),
     getRunner: getRunner as Bundles['getRunner'],
   }
 }

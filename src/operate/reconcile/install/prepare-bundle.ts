@@ -32,7 +32,7 @@ export const prepareClusterBundle = (
   {
     forLab = false,
     ...overrides
-  }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
+  }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'downloadDigests' | 'processor'> = {},
 ): Promise<Bundle> =>
   runAsStage(emit, 'bundle', 'Bundle', async () => {
     const bundle = await ensureBundle({

@@ -130,6 +130,8 @@ interface AcceptedPlan {
    * rejects binaries with another digest.
    */
   kubernetesDigest?: string | undefined
+  /** The same for the other downloads whose digests are not pinned. */
+  downloadDigests?: Record<string, string>
 }
 
 /**
@@ -147,6 +149,7 @@ export const buildCluster = async (
     restore,
     goal,
     kubernetesDigest,
+    downloadDigests,
     onAccepted,
     addons,
     settled: passedChecks,
@@ -174,7 +177,7 @@ export const buildCluster = async (
     for (const { name } of machines) session.ctx.desired(name).catch(fallBackTo(undefined))
   }
 
-  const record = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
+  const record = { ...session, kubernetesDigest, downloadDigests, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
   await recordIntended(record)
 

@@ -172,5 +172,6 @@ const noBundles: Bundles = {
   for: noBundle,
   main: noBundle,
   kubernetesDigest: noBundle,
+  downloadDigests: noBundle,
   getRunner: noBundle,
 }

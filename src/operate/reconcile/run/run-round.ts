@@ -210,6 +210,7 @@ const runPhases = async (
     buildCluster(session, machineSource, progress.hasChanged, {
       ...buildOptions,
       kubernetesDigest,
+      downloadDigests: bundles.downloadDigests(),
       plan,
       settled: passedChecks,
     }),

@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { getComponentVersions, toMinorVersion } from '../../../config/component-versions.js'
 import { oldestKubeletMinor } from '../../../config/kubelet-versions.js'
 import { kubeletSkew, parseVersion } from '../../../config/versions.js'
 import { releasedMachines } from '../../../features/takeover/model.js'
@@ -11,7 +12,7 @@ import { phase, type Stage } from '../../../plan/phases.js'
 import { requireApi } from '../../../steps/api-access.js'
 import type { StepWork } from '../../../steps/step.js'
 import { backupBeforeChange, getPreChangeBackupPath } from '../../backup/save-backup.js'
-import { listFailedChecks } from '../../change/baseline.js'
+import { type Baseline, listFailedChecks } from '../../change/baseline.js'
 import type { ChangeContext } from '../../change/context.js'
 import { resolveVersionChange } from '../../change/versions.js'
 import type { StateDir } from '../../state/state.js'
@@ -70,9 +71,18 @@ const backupStage: Stage = {
   phases: [phase('backup/save', 'a backup is saved on this computer', 'cluster')],
 }
 
+/** A new minor version of etcd has its own backup. */
+const startsEtcdPatch = ({ applied, intended, cluster }: Baseline): boolean => {
+  if (!applied || intended || cluster.etcd.external) return false
+
+  const from = getComponentVersions(applied.cluster).etcd
+  const to = getComponentVersions(cluster).etcd
+  return from !== to && toMinorVersion(from) === toMinorVersion(to)
+}
+
 /**
- * Saves a backup before the Kubernetes version changes, or before an adopted node gives up the
- * binaries that it had kept. A resumed change saves no second backup.
+ * Saves a backup before the version of Kubernetes or the patch of etcd changes, or before an
+ * adopted node gives up the binaries that it had kept. A resumed change saves no second backup.
  */
 export const backupBeforeVersion = ({ baseline, session }: ChangeContext): Preparation[] => {
   const change = resolveVersionChange(baseline)
@@ -80,12 +90,15 @@ export const backupBeforeVersion = ({ baseline, session }: ChangeContext): Prepa
   const replacesKeptBinaries =
     applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
   const needsBackup = change ? !change.continues : replacesKeptBinaries
-  if (!needsBackup) return []
+  const { etcd } = getComponentVersions(cluster)
+  if (!needsBackup && !startsEtcdPatch(baseline)) return []
+
+  const backupName = needsBackup ? `before-${cluster.kubernetesVersion}` : `before-etcd-${etcd}`
 
   const save: StepWork = {
     observe: async () => ({ state: 'todo', reason: 'before the binaries change' }),
     run: async () => {
-      await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)
+      await backupBeforeChange(await session(), backupName)
     },
   }
 
