@@ -3,6 +3,7 @@
 // that move to another add-on are handed over instead (see moves.ts).
 
 import { mapWithConcurrency } from '../../../base/concurrency.js'
+import { discardError } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
@@ -361,7 +362,7 @@ export const createObjectSetWork = (set: AddonObjectSet): StepWork => ({
     const saveProgress = (): Promise<void> => {
       const save = (): Promise<void> =>
         saveRecord([...recordedObjects, ...previous, { ...unfinishedMarker, runs }])
-      lastSave = lastSave.then(save, save)
+      lastSave = lastSave.catch(discardError).then(save)
       return lastSave
     }
 
