@@ -93,7 +93,7 @@ printf %s "$record" >> $installed
 packages_install $missing || failed=yes
 if [ -z "$failed$archive" ] && [ -n "${optional:-}" ] && ! command -v "$optional" > /dev/null; then
   echo "- $optional" >> $installed
-  packages_install "$optional" || echo "continuing without $optional" >&2
+  packages_install "$optional" || sed -i "/^- $optional\$/d" $installed
 fi
 
 [ -z "$archive" ] || sync -f /usr
