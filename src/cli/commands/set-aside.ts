@@ -119,7 +119,7 @@ export const setAsidePrune = defineCommand({
 
     const volumes = selectVolumes(list, (input.flags.volume as string[] | undefined) ?? [])
 
-    let deleted: { machine: string; path: string }[] = []
+    let deleted: SetAsideList['items' | 'volumes'] = []
     // Never prune a host's original files: `quorate leave` restores them.
     const items = list.items.filter(({ kind }) => kind !== 'original')
     if (volumes.length + items.length > 0) {

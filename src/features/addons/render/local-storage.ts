@@ -72,7 +72,7 @@ const helperPod = {
 
 const configName = 'local-path-config'
 const configMount = { name: 'config-volume', mountPath: '/etc/config/', readOnly: true }
-const sidecarScript = 'ephemeral-volumes.sh'
+const sidecarFile = 'ephemeral-volumes.sh'
 
 const renderConfig = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'v1',
@@ -86,7 +86,7 @@ const renderConfig = (cluster: Cluster): KubernetesObject => ({
     // A pod may run as any user. The parent directory keeps the users of the host out.
     setup: 'exec mkdir -p -m 0777 -- "$VOL_DIR"\n',
     teardown: 'exec rm -rf -- "$VOL_DIR"\n',
-    ...(retainsVolumes(cluster) ? { [sidecarScript]: guestFile(`services/${sidecarScript}`) } : {}),
+    ...(retainsVolumes(cluster) ? { [sidecarFile]: guestFile(`services/${sidecarFile}`) } : {}),
   },
 })
 
@@ -99,12 +99,7 @@ const ephemeralVolumesSidecar = {
   name: 'ephemeral-volumes',
   image,
   ...systemContainer,
-  command: [
-    '/bin/sh',
-    `${configMount.mountPath}${sidecarScript}`,
-    provisionerName,
-    storageClassName,
-  ],
+  command: ['/bin/sh', `${configMount.mountPath}${sidecarFile}`, provisionerName, storageClassName],
   resources: { requests: { memory: '8Mi' } },
   volumeMounts: [configMount],
 }
