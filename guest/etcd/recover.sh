@@ -59,8 +59,7 @@ make_copy() {
     return 1
   fi
 
-  perl -e "$commit_log" "$copy/member/wal"
-  return 0
+  output=$(perl -e "$commit_log" "$copy/member" 2>&1) || fail_with unexamined "$output"
 }
 
 copy_serves() {

@@ -1,9 +1,17 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../src/base/until.js'
 import { isUsableCopy, parseDataCopy } from '../../../src/etcd/data-copies.js'
 import { runProcess } from '../../../src/machine/process.js'
@@ -217,3 +225,96 @@ it.skipIf(!binary)(
     }
   },
 )
+
+describe.skipIf(!binary)('a member that has crashed', { timeout: 180_000 }, () => {
+  const startMembers = async () => {
+    const cluster = await EtcdCluster.start(binary ?? '', 3)
+    onTestFinished(() => cluster.stop())
+
+    const dataDir = join(cluster.directory, 'm1')
+    const write = (key: string, value: string | Buffer = key): Promise<unknown> =>
+      until(
+        { everyMs: 200, withinMs: 30_000, isTransient: () => true },
+        () => cluster.client(0).put(`/registry/${key}`, value),
+        (lastError) => {
+          throw lastError
+        },
+      )
+
+    const run = async (commands: string): Promise<string> => {
+      const stubs = 'stop_control_plane() { :; }\nstart_control_plane() { :; }'
+      const script = buildRecoverScript(`${stubs}\n${commands}`, dataDir, 23794)
+      const stdin = `PATH=${dirname(binary ?? '')}:$PATH\n${script}`
+      return (await runProcess(['sh'], { stdin, timeoutMs: 120_000 })).stdout
+    }
+
+    return {
+      cluster,
+      wal: join(dataDir, 'member/wal'),
+      database: join(dataDir, 'member/snap/db'),
+      write,
+      run,
+      examine: async () => parseDataCopy('m1', await run('examine')),
+      crash: () => Promise.all([0, 1, 2].map((index) => cluster.kill(index))),
+    }
+  }
+
+  it('is recovered with all its data if its database is ahead of its log', async () => {
+    const { cluster, wal, write, run, examine, crash } = await startMembers()
+    await write('in-log')
+    cpSync(wal, `${wal}.earlier`, { recursive: true })
+
+    for (const key of ['a', 'b', 'c']) await write(key)
+    // It writes the database to disk.
+    await cluster.client(0).defragment()
+    await crash()
+    cpSync(`${wal}.earlier`, wal, { recursive: true })
+
+    expect(await examine()).toMatchObject({ objects: 4 })
+
+    await run('begin_again')
+    cluster.restart(0)
+    await write('alone')
+    await cluster.kill(0)
+    expect(await examine()).toMatchObject({ objects: 5 })
+  })
+
+  it('keeps the writes before a torn record, also if it has not noted their commit', async () => {
+    const { wal, database, write, examine, crash } = await startMembers()
+    await write('first')
+    cpSync(database, `${database}.earlier`)
+    await write('acknowledged', 'acknowledged value')
+    await write('torn', Buffer.alloc(4096, 'x'))
+    await crash()
+    cpSync(`${database}.earlier`, database)
+
+    // The log ends with the acknowledged entry, and then the start of the next one.
+    const path = join(wal, readdirSync(wal).find((name) => name.endsWith('.wal')) ?? '')
+    const log = readFileSync(path)
+    const findFrame = (text: string): [start: number, end: number] => {
+      const target = log.indexOf(text)
+      for (let start = 0; ; ) {
+        const end = start + 8 + Math.ceil(log.readUInt32LE(start) / 8) * 8
+        if (end > target) return [start, end]
+        start = end
+      }
+    }
+
+    const [, end] = findFrame('acknowledged value')
+    const [tornStart] = findFrame('xxxxxxxx')
+    const tornPart = Buffer.from(log.subarray(tornStart, tornStart + 1024))
+    tornPart.copy(log.fill(0, end), end)
+    writeFileSync(path, log)
+
+    expect(await examine()).toMatchObject({ objects: 2 })
+  })
+
+  it('is damaged if its database is', async () => {
+    const { database, write, examine, crash } = await startMembers()
+    await write('first')
+    await crash()
+    writeFileSync(database, readFileSync(database).fill(0xff))
+
+    expect(await examine()).toEqual({ machine: 'm1', reason: expect.any(String) })
+  })
+})
