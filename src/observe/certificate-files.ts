@@ -18,8 +18,18 @@ export const readCertificateFiles = async (
 ): Promise<CertificateFile[]> => {
   const options = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
   const { stdout } = await machine.sh(guestScript('observe/certificates.sh'), options)
+  return parseCertificates(stdout)
+}
 
-  return stdout
+/** Reads the versions of admin.conf that containers, such as kube-vip, have mounted. */
+export const readMountedCertificates = async (machine: Machine): Promise<CertificateFile[]> => {
+  const script = guestScript('observe/mounted-admin-conf.sh')
+  const { stdout } = await machine.sh(script, { timeoutMs: 60_000 })
+  return parseCertificates(stdout)
+}
+
+const parseCertificates = (output: string): CertificateFile[] =>
+  output
     .split(/^file /m)
     .slice(1)
     .flatMap((section) => {
@@ -30,7 +40,6 @@ export const readCertificateFiles = async (
       const [pem] = splitPemBlocks(text)
       return pem === undefined ? [] : [{ path, pem }]
     })
-}
 
 /** Reads the expiry time of each certificate file on a machine. */
 export const observeCertificateFiles = async (

@@ -24,10 +24,14 @@ Without --only, quorate certs rotate-ca continues it.`,
     title: 'Certificates of the previous CA in use',
     message: 'the previous certificate authority signed {files}',
     remedy:
-      'renew or delete these files on {machine}, then run quorate certs rotate-ca again; it continues',
+      'on {machine}, renew or delete these files, and restart the containers of these processes. Then run quorate certs rotate-ca again; it continues',
     explain: `quorate has renewed all certificates that it manages. If the cluster no longer trusted
 the previous CA, clients that use these files would lose access. Until then, the cluster trusts
-both.`,
+both.
+
+A container that mounts admin.conf, as kube-vip does, keeps the previous file until it restarts. To
+restart it, end its process: quorate ssh NAME -- kill PID. Wait for it before the next machine,
+because its address may move.`,
     exit: 1,
   },
 } satisfies CodeEntries

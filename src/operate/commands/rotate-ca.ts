@@ -10,7 +10,11 @@ import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
 import type { ClientStats } from '../../model/event.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
-import { type CertificateFile, readCertificateFiles } from '../../observe/certificate-files.js'
+import {
+  type CertificateFile,
+  readCertificateFiles,
+  readMountedCertificates,
+} from '../../observe/certificate-files.js'
 import { readCertificate } from '../../pki/cas.js'
 import { getCaConstraints } from '../../pki/issue.js'
 import {
@@ -174,7 +178,7 @@ export const findSignedByOldCAs = (
 }
 
 /**
- * Throws former-authority-in-use if a component on a machine still has a certificate that one of
+ * Throws former-authority-in-use if a component or a container on a machine still has a certificate that one of
  * the previous CAs signed.
  */
 const requireNewCertificates = async (
@@ -182,7 +186,10 @@ const requireNewCertificates = async (
   rotation: Rotation,
 ): Promise<void> => {
   const queries = cluster.machines.map(async ({ name }) => {
-    const certificates = await readCertificateFiles(fleet.machine(name))
+    const certificates = [
+      ...(await readCertificateFiles(fleet.machine(name))),
+      ...(await readMountedCertificates(fleet.machine(name))),
+    ]
     const oldPaths = findSignedByOldCAs(certificates, rotation)
     if (oldPaths.length === 0) return []
 

@@ -158,7 +158,7 @@ it('needrestart leaves the proxy with its previous libraries, until a reboot', a
   expect(await isOutdated('haproxy')).toBe(false)
 })
 
-it('rotate-ca refuses a static pod with super-admin.conf; one with admin.conf needs a restart', async () => {
+it('rotate-ca refuses a static pod with super-admin.conf; it waits for the restart of one with admin.conf', async () => {
   const withKubeconfig = (name: string) => {
     const spec = {
       hostNetwork: true,
@@ -193,12 +193,16 @@ it('rotate-ca refuses a static pod with super-admin.conf; one with admin.conf ne
     kubectl('-n kube-system exec admin-cp-1 -- kubectl --kubeconfig /conf get namespaces')
 
   await vi.waitFor(queryFromPod, waitOptions)
+  const { err } = await run(rotate)
+  const pid = /Q4162.*?process (\d+) \(sleep\)/s.exec(err.replace(/\s+/g, ' '))?.[1]
+  expect(pid, err).toBeDefined()
+  await queryFromPod()
+
+  await sh('cp-1', `kill -KILL ${pid}`)
+  await vi.waitFor(queryFromPod, waitOptions)
   await ok(...rotate)
   await expect(
     sh('cp-1', 'kubectl --kubeconfig /etc/kubernetes/super-admin.conf get namespaces'),
   ).rejects.toThrow()
-  await expect(queryFromPod()).rejects.toThrow()
-
-  await sh('cp-1', 'kill -KILL $(pgrep -xf "sleep infinity")')
-  await vi.waitFor(queryFromPod, waitOptions)
+  await queryFromPod()
 })

@@ -111,6 +111,7 @@ const scripts: Record<string, Script> = {
   'observe/components.sh': printComponents,
   'observe/machine-facts.sh': printMachineFacts,
   'observe/manifests.pl': hasNothingToReport,
+  'observe/mounted-admin-conf.sh': hasNothingToReport,
   'observe/name-servers.sh': (_, { pods }) => [
     'node 10.99.0.254',
     ...toList(pods).map((uid) => `replica ${uid} 200 10.99.0.254`),
