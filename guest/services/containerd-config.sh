@@ -15,7 +15,21 @@ fi
 # All settings in the current format, including those of imported files. Docker's packages disable the plugin for Kubernetes. All runtimes must manage
 # cgroups in the same way as the kubelet.
 all=$(containerd --config $owner config dump)
-printf '%s\n' "$all" | awk -v settings=$settings -v cgroups="$(grep SystemdCgroup $settings)" '
+
+# By default, containerd looks for registries in /etc/containerd/certs.d and /etc/docker/certs.d. Its transfer service takes that list for one
+# path, and finds nothing. So name the first directory. If the second one exists, pull without that service, unless it verifies images.
+if printf '%s\n' "$all" | cat - $settings | grep -qE '^ *use_local_image_pull = true|\.registry\.mirrors\.'; then
+  pulls=unchanged
+elif [ -d /etc/docker/certs.d ] && [ ! -d /opt/containerd/image-verifier ]; then
+  pulls=local
+else
+  pulls=one-directory
+fi
+
+printf '%s\n' "$all" | awk -v settings=$settings -v cgroups="$(grep SystemdCgroup $settings)" -v pulls=$pulls '
+  /^ *\[/ { registry = /io\.containerd\.cri\.v1\.images.\.registry\]$/ }
+  pulls == "one-directory" && registry && /^ *config_path = ..$/ { $0 = "      config_path = \"/etc/containerd/certs.d\"" }
+  pulls == "local" && $1 == "use_local_image_pull" { sub(/false/, "true") }
   /^imports = / { $0 = "imports = [\"" settings "\"]" }
   /^disabled_plugins = / { gsub(/.io\.containerd\.(grpc\.v1\.cri|cri\.v1\.[a-z]+).(, )?/, "") }
   / runtime_type = / { runc = /io\.containerd\.runc\.v2/ }

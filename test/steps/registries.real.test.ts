@@ -253,20 +253,36 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     },
   )
 
-  it('without spec.registries, reads /etc/containerd/certs.d only if the user names that directory', async () => {
+  it.each([
+    ['/etc/containerd/certs.d', {}],
+    ['/etc/containerd/certs.d', { '/etc/docker/certs.d/other.test/hosts.toml': '' }],
+    ['/etc/docker/certs.d', {}],
+    [
+      '/etc/mine',
+      {
+        '/etc/containerd/config.toml':
+          "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/mine'\n",
+      },
+    ],
+  ])('without spec.registries, reads the registries in %s, beside %j', async (dir, otherFiles) => {
     const userFiles = {
-      '/etc/containerd/certs.d/open.test:5002/hosts.toml': "server = 'http://open.test:5002'\n",
+      ...otherFiles,
+      [`${dir}/open.test:5002/hosts.toml`]: "server = 'http://open.test:5002'\n",
     }
-    const config =
-      "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n"
-    const steps = 'pull open.test:5002/web:1'
 
-    expect(await runOnHost({}, steps, userFiles)).toEqual([
-      expect.stringContaining('HTTP response to HTTPS client'),
+    expect(await runOnHost({}, 'pull open.test:5002/web:1', userFiles)).toEqual([
+      'pulled open.test:5002/web:1',
     ])
+  })
+
+  it('without spec.registries, keeps the mirrors in config.toml, which exclude a directory', async () => {
+    const config = `version = 2
+[plugins."io.containerd.grpc.v1.cri".registry.mirrors."mine.test"]
+endpoint = ["http://open.test:5002"]\n`
+
     expect(
-      await runOnHost({}, steps, { ...userFiles, '/etc/containerd/config.toml': config }),
-    ).toEqual(['pulled open.test:5002/web:1'])
+      await runOnHost({}, 'pull mine.test/web:1', { '/etc/containerd/config.toml': config }),
+    ).toEqual(['pulled mine.test/web:1'])
   })
 
   it('pulls through the proxy, except from machines and from the hosts in noProxy', async () => {
