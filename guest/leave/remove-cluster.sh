@@ -214,6 +214,7 @@ rm -f /etc/needrestart/conf.d/quorate.conf
 # 6. Units, binaries and configuration. The etcd and containerd units show who installed these
 # services, so they are deleted last.
 for unit in $units; do rm -f "$unit_dir/$unit"; done
+! is_ours $unit_dir/system-kubelet.slice || rm -f $unit_dir/system-kubelet.slice
 ! is_ours /etc/etcd/etcd.yaml || rm -f /etc/etcd/etcd.yaml
 ! is_ours /etc/containerd/config.toml || rm -f /etc/containerd/config.toml
 rm -f $unit_dir/*.d/quorate.conf $unit_dir/kubelet.service.d/quorate-flags.conf \

@@ -37,7 +37,8 @@ const labSettings = {
 
 const hostSettings = {
   cgroupDriver: 'systemd',
-  // Ubuntu enables swap by default. Pods do not use it without further configuration.
+  // Ubuntu enables swap by default. Pods do not use it without further configuration, and the
+  // kubelet's slice keeps their Secrets out of it.
   failSwapOn: false,
 }
 

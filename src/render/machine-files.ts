@@ -44,6 +44,7 @@ import {
   renderKubeadmConfig,
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
+import { mergeKubeletParts } from './kubelet-parts.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
 import { needrestartFile } from './needrestart.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
@@ -55,6 +56,7 @@ import { shutdownWatchFiles, watchesShutdown } from './shutdown-watch.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import {
   kubeletLinkScriptPath,
+  kubeletSliceFile,
   kubeletUnitPath,
   renderKubeletDropIn,
   renderKubeletUnit,
@@ -150,6 +152,24 @@ const listTimers = (cluster: Cluster, machine: MachineSpec): string[] => [
   ...(needsDefragmentation(cluster, machine) ? [defragmentTimer] : []),
 ]
 
+/**
+ * The kubelet stays in its cgroup on a host that is a container, on an adopted node, and if a
+ * setting such as `kubeReservedCgroup` names that cgroup.
+ */
+const hostKubeletFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  { lab }: MachineFilesOptions,
+): ManagedFile[] => {
+  const settings = JSON.stringify(mergeKubeletParts(cluster, machine))
+  const hasSlice = !lab && !machine.keep && !settings.includes('/kubelet.service')
+
+  return [
+    ...(hasSlice ? [kubeletSliceFile] : []),
+    renderKubeletDropIn(machine.keep?.kubelet, hasSlice),
+  ]
+}
+
 const nodeFiles = (
   cluster: Cluster,
   machine: MachineSpec,
@@ -168,7 +188,7 @@ const nodeFiles = (
     mode: 0o600,
     unit: 'kubelet.service',
   },
-  ...(options.isHost ? [renderKubeletDropIn(machine.keep?.kubelet)] : []),
+  ...(options.isHost ? hostKubeletFiles(cluster, machine, options) : []),
   script(kubeletLinkScriptPath, guestFile('services/kubelet-certificate.sh')),
   ...(isControlPlane(machine)
     ? kubeadmFiles(cluster, machine, timing, options)

@@ -60,13 +60,35 @@ ${options.lab ? '' : 'OOMScoreAdjust=-999\n'}
 WantedBy=multi-user.target
 `
 
+const kubeletSlice = 'system-kubelet.slice'
+
+/**
+ * Keeps Secrets out of swap. Before Linux 6.4, the kubelet cannot mount their volumes with
+ * `noswap`, but their pages count for its cgroup, because it writes them. A limit on the service
+ * would not do: systemd deletes that cgroup at each restart, and its pages then count for the slice.
+ */
+export const kubeletSliceFile: ManagedFile = {
+  path: `${unitDirectory}/${kubeletSlice}`,
+  unit: 'kubelet.service',
+  content: `# Written by quorate.
+[Unit]
+Description=kubelet and the Secrets of pods, which must not reach swap
+
+[Slice]
+MemorySwapMax=0
+`,
+}
+
 /** Drop-ins apply in the order of their names, so this one comes after 10-kubeadm.conf. */
-export const renderKubeletDropIn = (binary?: string): ManagedFile => ({
+export const renderKubeletDropIn = (
+  binary: string | undefined,
+  hasSlice: boolean,
+): ManagedFile => ({
   path: `${unitDirectory}/kubelet.service.d/quorate.conf`,
   unit: 'kubelet.service',
   content: `# The package kubeadm contains a drop-in for this unit that starts another kubelet.
 [Service]
-ExecStart=
+${hasSlice ? `Slice=${kubeletSlice}\n` : ''}ExecStart=
 ${renderKubeletExecStart(binary)}`,
 })
 

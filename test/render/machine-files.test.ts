@@ -117,6 +117,28 @@ describe('files of a machine', () => {
     ])
   })
 
+  it('keep the Secrets of a host out of swap, unless its kubelet must stay in its cgroup', () => {
+    const listSliceLines = (cluster: Cluster, machine = named(cluster, 'w-1'), lab = false) =>
+      machineFiles(cluster, machine, fast, { ...options, lab, isHost: true })
+        .filter(({ unit }) => unit === 'kubelet.service')
+        .flatMap(({ path, content }) =>
+          (String(content).match(/^(Slice|MemorySwapMax)=.*/gm) ?? []).map((line) => [path, line]),
+        )
+
+    for (const name of ['cp-1', 'w-1']) {
+      expect(listSliceLines(stacked(), named(stacked(), name))).toEqual([
+        ['/etc/systemd/system/kubelet.service.d/quorate.conf', 'Slice=system-kubelet.slice'],
+        ['/etc/systemd/system/system-kubelet.slice', 'MemorySwapMax=0'],
+      ])
+    }
+
+    const config = { kubeReservedCgroup: '/system.slice/kubelet.service' }
+    const worker = named(stacked(), 'w-1')
+    expect(listSliceLines(stacked({ kubelet: { config } }))).toEqual([])
+    expect(listSliceLines(stacked(), { ...worker, keep: {} })).toEqual([])
+    expect(listSliceLines(stacked(), worker, true)).toEqual([])
+  })
+
   it('start a member after its health gate if there are several members', () => {
     const renderEtcdUnit = (cluster: Cluster): string =>
       String(

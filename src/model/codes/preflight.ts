@@ -133,11 +133,11 @@ processes under load, and etcd members lose their leader.`,
   },
   'Q4208 host-swap-on': {
     title: 'Swap is on',
-    message: 'the host has {sizeMiB} MiB of swap; Secrets of pods may be written to it',
+    message: 'the host has {sizeMiB} MiB of swap; emptyDir volumes in memory may be written to it',
     remedy: 'turn it off with swapoff -a, and remove it from /etc/fstab',
-    explain: `kubelet supports swap, and pods do not use it. But kubelet stores Secrets in memory
-file systems, which kernels before 6.4 may write to swap. Swap also delays etcd when memory is
-short.`,
+    explain: `kubelet supports swap, and pods do not use it. quorate keeps the volumes of Secrets
+out of it. With kernels before 6.4, the files that a container has written to an emptyDir in memory
+can reach swap after that container has ended. Swap also delays etcd when memory is short.`,
     exit: 1,
   },
   'Q4209 host-disk-slow': {

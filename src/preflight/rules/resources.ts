@@ -71,8 +71,8 @@ export const diskLatency: Rule = (subject) => {
 }
 
 /**
- * Warns of swap before Linux 6.4, where the kubelet cannot keep tmpfs volumes with Secrets out of
- * it.
+ * Warns of swap before Linux 6.4, where the kubelet cannot keep tmpfs volumes out of it. Its slice
+ * protects only the files that it writes itself.
  */
 export const swap: Rule = (subject) => {
   const { swapBytes, container, kernel } = subject.facts
