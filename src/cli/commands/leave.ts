@@ -10,7 +10,7 @@ export const leave = defineCommand({
   path: 'leave',
   summary: 'Remove a cluster from existing hosts and restore them',
   about:
-    'Deletes the cluster with its data, keys and binaries from the hosts in the file. Restores their previous configuration files, binaries and services. Keeps your own files, packages and firewall rules. If a host does not respond, run the command again later, or name it with --gone. For lab machines, use quorate down.',
+    'Deletes the cluster with its objects, keys and binaries from the hosts in the file. Restores their previous configuration files, binaries and services. Keeps the data of volumes, and your own files, packages and firewall rules. If a host does not respond, run the command again later, or name it with --gone. For lab machines, use quorate down.',
   arguments: [
     {
       name: 'file',
@@ -37,7 +37,8 @@ export const leave = defineCommand({
     { run: 'quorate leave prod.yaml --yes prod', comment: 'in a script' },
     { run: 'quorate leave prod.yaml --gone cp-3', comment: 'the host of cp-3 no longer exists' },
   ],
-  changes: 'Deletes the cluster with all its data. You can restore it only from a backup.',
+  changes:
+    'Deletes the cluster with all its objects. You can restore it only from a backup. The data of volumes stays.',
   exits: [0, 1, 2, 5, 130],
   run: async (input, context) => {
     const file = requireClusterFile(input.args[0], context, 'leave')
@@ -62,15 +63,21 @@ export const leave = defineCommand({
       .filter((host) => host.restarts > 0)
       .map((host) => `${host.restarts} on ${host.machine}`)
 
+    const localVolumes = hosts.flatMap(({ machine, volumes }) =>
+      volumes.map((path) => `  ${machine}:${path}`),
+    )
+
     const warning = [
       hostsTable,
-      `This deletes the cluster ${cluster.name} with all its data from its members.`,
+      `This deletes the cluster ${cluster.name} with all its objects from its members.`,
       'It also deletes its keys on this computer, and the backups that quorate saved there before changes.',
       ...(cluster.backup && isDefaultBackupFolder(cluster.backup.folder)
         ? [
             `The backups in ${cluster.backup.folder} are deleted too. To keep one: quorate backup create ${cluster.name}`,
           ]
         : []),
+      'The data of persistent volumes and of hostPath volumes stays where it is, on hosts and on external storage.',
+      ...(localVolumes.length > 0 ? ['These local volumes stay:', ...localVolumes] : []),
       ...(containerRestarts.length > 0
         ? [
             `Docker containers restart, because your containerd cannot take them over: ${containerRestarts.join(', ')}.`,

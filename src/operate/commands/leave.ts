@@ -27,7 +27,11 @@ import { planTree, runTree, type StepTree } from '../change/engine.js'
 import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
 import { findPreviousMachines } from '../reconcile/machines/previous-machines.js'
-import { countContainersToRestart, removeCluster } from '../reconcile/machines/remove-cluster.js'
+import {
+  countContainersToRestart,
+  listLocalVolumes,
+  removeCluster,
+} from '../reconcile/machines/remove-cluster.js'
 
 export interface LeavePlan {
   cluster: Cluster
@@ -37,6 +41,8 @@ export interface LeavePlan {
     status: 'member' | 'not a member' | 'of another cluster' | 'unreachable'
     /** Number of Docker containers that have to restart. */
     restarts: number
+    /** Directories of local volumes, which stay on the host. */
+    volumes: string[]
   }[]
 }
 
@@ -93,6 +99,7 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
         address,
         status,
         restarts: status === 'member' ? await countContainersToRestart(fleet.machine(name)) : 0,
+        volumes: status === 'member' ? await listLocalVolumes(fleet.machine(name)) : [],
       }
     })
 
@@ -229,8 +236,8 @@ export interface LeaveOptions extends ChangeOptions {
 }
 
 /**
- * Removes a cluster and its data from its hosts, and restores their previous state. Throws
- * hosts-not-left if hosts do not respond; then run it again when they do. Also throws
+ * Removes a cluster from its hosts, except for the data of volumes, and restores their previous
+ * state. Throws hosts-not-left if hosts do not respond; then run it again when they do. Also throws
  * unknown-machine, name-not-confirmed, cluster-locked and cluster-not-known-here.
  */
 export const leave = async (

@@ -17,8 +17,13 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { listInstalledBinaryPaths } from '../../../src/bundle/pins.js'
 import { guestScript } from '../../../src/machine/guest-script.js'
+import type { Machine } from '../../../src/machine/machine.js'
 import { packageScript } from '../../../src/machine/package-script.js'
-import { renderClusterRemovalScript } from '../../../src/operate/reconcile/machines/remove-cluster.js'
+import {
+  listLocalVolumes,
+  renderClusterRemovalScript,
+} from '../../../src/operate/reconcile/machines/remove-cluster.js'
+import { kubeletSliceFile } from '../../../src/render/systemd.js'
 import { mayMount } from '../../machine/support/may-mount.js'
 
 const parameters = { programs: listInstalledBinaryPaths().join(' ') }
@@ -169,6 +174,25 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     }
 
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
+  })
+
+  it('keeps the data of local volumes, and the plan can list them', async () => {
+    const sh = async (script: string) => {
+      expect(run(`{ ${script}; } > /run/output`)).toBe(0)
+      return { stdout: read('run/output') }
+    }
+    const host = { sh } as unknown as Machine
+    expect(await listLocalVolumes(host)).toEqual([])
+
+    joinCluster()
+    write('etc/systemd/system/system-kubelet.slice', String(kubeletSliceFile.content))
+    const volume = '/opt/local-path-provisioner/pvc-1_shop_db'
+    write(`${volume}/table`, 'rows')
+    expect(await listLocalVolumes(host)).toEqual([volume])
+
+    expect([run(remove), run(restore)]).toEqual([0, 0])
+    expect(read(`${volume}/table`)).toBe('rows')
+    expect(read('etc/systemd/system/system-kubelet.slice')).toBeUndefined()
   })
 
   it("of an adopted cluster keeps the user's binaries and configuration, no key, and starts no previous keepalived", () => {

@@ -85,7 +85,7 @@ it('also leaves hosts that only an unfinished change has added, and those that a
   expect(await listHosts(file)).toEqual([...names, `w-1@${workerAddress}`])
 })
 
-it('shows in the plan which hosts restart Docker containers', async () => {
+it('shows in the plan which hosts restart Docker containers, and which volumes stay', async () => {
   const file = join(root, 'prod.yaml')
   const text = renderInitialClusterFile({
     name: 'prod',
@@ -97,10 +97,12 @@ it('shows in the plan which hosts restart Docker containers', async () => {
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
 
   const response =
-    'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo authority own ;; esac'
+    'case "$(cat)" in *containers_to_restart*) echo 2 ;; *pvc-*) echo /opt/a ;; *) echo authority own ;; esac'
   writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${response}\n`, { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 
   const { hosts } = await planLeave(file, { ...startRun(), signal: new AbortController().signal })
-  expect(hosts).toMatchObject([{ machine: 'cp-1', status: 'member', restarts: 2 }])
+  expect(hosts).toMatchObject([
+    { machine: 'cp-1', status: 'member', restarts: 2, volumes: ['/opt/a'] },
+  ])
 })

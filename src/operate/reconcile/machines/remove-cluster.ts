@@ -1,4 +1,5 @@
 import { listInstalledBinaryPaths } from '../../../bundle/pins.js'
+import { volumesDirectory } from '../../../features/addons/render/local-storage.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import type { Machine } from '../../../machine/machine.js'
 import { retryAfterPackageLock } from '../../../machine/package-lock.js'
@@ -49,4 +50,14 @@ export const countContainersToRestart = async (machine: Machine): Promise<number
   )
 
   return Number(stdout)
+}
+
+/** Lists the directories of the built-in StorageClass's volumes. `removeCluster` keeps them. */
+export const listLocalVolumes = async (machine: Machine): Promise<string[]> => {
+  const { stdout } = await machine.sh(
+    `[ ! -d ${volumesDirectory} ] || find -H ${volumesDirectory} -mindepth 1 -maxdepth 1 -name 'pvc-*'`,
+    { timeoutMs: 20_000 },
+  )
+
+  return stdout.split('\n').filter(Boolean).sort()
 }
