@@ -21,6 +21,7 @@ import { readApplied, readIntended } from '../../src/operate/state/applied.js'
 import { parseChange } from '../../src/operate/state/change-record.js'
 import { readObserved } from '../../src/operate/state/observed.js'
 import { findRecordedHost } from '../../src/operate/state/recorded-hosts.js'
+import { findRecordedSpecs } from '../../src/operate/state/recorded-specs.js'
 import {
   findProviderName,
   getDrillsDir,
@@ -265,6 +266,7 @@ describe.each(recordedReleases)('%s', (release) => {
       const { cluster, problems } = await loadClusterFile(
         join(root, 'shop.yaml'),
         findRecordedHost('hosts', withoutDns),
+        findRecordedSpecs('hosts'),
       )
 
       expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])

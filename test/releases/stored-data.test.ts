@@ -23,6 +23,7 @@ import { verifyBackup } from '../../src/operate/commands/backup.js'
 import { readApplied } from '../../src/operate/state/applied.js'
 import { migrateState } from '../../src/operate/state/migrations/directory.js'
 import { withRecordedLogin } from '../../src/operate/state/recorded-login.js'
+import { findRecordedSpecs } from '../../src/operate/state/recorded-specs.js'
 import {
   findProviderName,
   getDrillsDir,
@@ -51,7 +52,11 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
     expect(findProviderName(name)).toBe(provider)
 
     const state = getStateDir(name, provider)
-    const { cluster } = await loadClusterFile(fixture(release, `${name}.yaml`))
+    const { cluster } = await loadClusterFile(
+      fixture(release, `${name}.yaml`),
+      undefined,
+      findRecordedSpecs(provider),
+    )
     const {
       versionByDefault: _,
       kubernetesVersion: __,

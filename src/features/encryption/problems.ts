@@ -48,7 +48,7 @@ the keys of this computer, the API servers could not read the stored Secrets. Fo
     message:
       "quorate's encryption would replace your encryption-provider-config ({where}); nothing was changed",
     remedy:
-      'keep your flag encryption-provider-config in the cluster file; quorate then leaves the encryption to you',
+      'keep your flag encryption-provider-config in the cluster file, so that the encryption stays yours',
     explain: `With quorate's keys, the API servers could not read the Secrets that yours have
 encrypted. To change to quorate's keys, put the provider identity first in your configuration, write
 all Secrets again, and apply a file without your flag and with spec.security.encryptSecrets: false.

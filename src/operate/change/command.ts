@@ -2,6 +2,7 @@
 // Guards are the functions that can refuse a change before its first step.
 
 import type { CheckResult } from '../../model/check.js'
+import type { Cluster } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
 import type { CommandOptions } from '../options.js'
@@ -58,6 +59,8 @@ export interface Proposal<Options extends CommandOptions = CommandOptions> {
    * state.
    */
   takeKeys?: (state: StateDir) => Promise<void>
+  /** Completes the desired spec with what depends on the baseline. Its machines stay the same. */
+  complete?: ((context: ChangeContext<Options>) => Promise<Cluster>) | undefined
   /** Plans the steps, with their differences and losses. */
   plan?: (context: ChangeContext<Options>) => Promise<Plan>
   /** Finds reasons to refuse that are specific to this command. */

@@ -2,6 +2,7 @@
 // health of the cluster before the change.
 
 import { fallBackTo } from '../../base/trace.js'
+import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import type { ToleratedFailures } from '../../model/tolerated-failures.js'
 import type { HostLock } from '../../run/host-lock.js'
@@ -31,6 +32,16 @@ export interface ChangeContext<Options extends CommandOptions = CommandOptions> 
   /** Returns a read-only session of the running cluster. All calls share one session. */
   session: () => Promise<Session>
 }
+
+/** The context of the same change with another desired spec, which has the same machines. */
+export const withCluster = <Context extends ChangeContext>(
+  context: Context,
+  cluster: Cluster,
+): Context => ({
+  ...context,
+  target: { ...context.target, cluster },
+  baseline: { ...context.baseline, cluster },
+})
 
 /** Several stages can find the same problem, so each warning is emitted only once. */
 const deduplicateWarnings = (emit: Emit): Emit => {

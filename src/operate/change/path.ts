@@ -2,13 +2,13 @@ import { forgetSnapshot, withoutSnapshot, withPass } from '../../base/pass.js'
 import type { Plan } from '../../model/plan.js'
 import { throwIfProblems } from '../../model/problem.js'
 import type { Target } from '../access/cluster-target.js'
-import type { ChangeOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions } from '../options.js'
 import { withDraft } from '../state/draft.js'
 import { requireNotObserved } from '../state/observed.js'
 import { compareWithBaseline, warnOfBaseline } from './baseline-warnings.js'
 import type { Command, Proposal } from './command.js'
 import { requireConfirmedName } from './confirm.js'
-import { withBaseline } from './context.js'
+import { type ChangeContext, withBaseline, withCluster } from './context.js'
 import { DryRun, withThrownRefusals } from './dry-run.js'
 import { runIdentityGuards } from './guards.js'
 import { identifyMachines } from './identify.js'
@@ -52,6 +52,12 @@ export const runInspection = <Result, Options extends ChangeOptions>(
 ): Promise<Result> =>
   runUnderLocks({ ...command, getOutcome: () => ({ changed: 0, checks: [] }) }, target, options)
 
+const complete = async <Options extends CommandOptions>(
+  proposal: Proposal<Options>,
+  context: ChangeContext<Options>,
+): Promise<ChangeContext<Options>> =>
+  proposal.complete ? withCluster(context, await proposal.complete(context)) : context
+
 const runUnderLocks = <Result, Options extends ChangeOptions>(
   command: Command<Result, Options>,
   target: Target,
@@ -69,7 +75,8 @@ const runUnderLocks = <Result, Options extends ChangeOptions>(
         forgetSnapshot()
       }
 
-      return withBaseline(identified, target, lockedOptions, async (context) => {
+      return withBaseline(identified, target, lockedOptions, async (requested) => {
+        const context = await complete(command, requested)
         const plan = await planProposal(command, context, { isPreview: false })
         throwIfProblems(plan.refusals)
         warnOfBaseline(context, plan)
@@ -98,7 +105,8 @@ export const previewChange = async <Options extends Omit<ChangeOptions, 'listen'
     throwIfProblems(runIdentityGuards(identified))
 
     const unlockedOptions = { ...options, requireLock: () => {} }
-    return withBaseline(identified, draftTarget, unlockedOptions, async (context) => {
+    return withBaseline(identified, draftTarget, unlockedOptions, async (requested) => {
+      const context = await complete(command, requested)
       const plan = await planProposal(command, context, { isPreview: true })
       if (!options.dryRun || plan.refusals.length > 0) return plan
 

@@ -4,9 +4,9 @@ import { loadHostsTarget } from '../access/find-target.js'
 import { loadClusterOrDefault } from '../access/load.js'
 import type { Intent } from '../change/command.js'
 import { runChange } from '../change/path.js'
-import { withDefaults } from '../defaults/switch-on.js'
+import { withDefaultsIfNew } from '../defaults/switch-on.js'
 import type { ApplyOptions } from '../options.js'
-import { buildApplyCommand, buildApplyProposal } from '../reconcile/apply.js'
+import { buildApplyCommand } from '../reconcile/apply.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 
 export type { ApplyResult }
@@ -17,9 +17,8 @@ const applyFile = async (
   intent: Omit<Intent, 'kind'>,
   options: ApplyOptions,
 ): Promise<ApplyResult> => {
-  const proposal = buildApplyProposal(intent, { addons: 'all' })
-  const command = buildApplyCommand(commandName, intent, { addons: 'all' })
-  return runChange(command, await withDefaults(target, proposal, options), options)
+  const command = buildApplyCommand(commandName, intent, { addons: 'all', withDefaults: true })
+  return runChange(command, await withDefaultsIfNew(target), options)
 }
 
 /**

@@ -2,7 +2,7 @@ import type { Cluster } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'
 import { findTarget } from '../access/find-target.js'
 import { previewChange } from '../change/path.js'
-import { withDefaults } from '../defaults/switch-on.js'
+import { withDefaultsIfNew } from '../defaults/switch-on.js'
 import type { PlanOptions } from '../options.js'
 import { buildApplyProposal } from '../reconcile/apply.js'
 
@@ -13,10 +13,12 @@ export const plan = async (
   file: string | undefined,
   options: PlanOptions,
 ): Promise<{ cluster: Cluster; plan: Plan }> => {
-  const inFile = await findTarget(file, options.emit)
-  const leaving = inFile.provider.provisioner ? 'any' : []
-  const proposal = buildApplyProposal({ file, version: 'newer', leaving }, { addons: 'all' })
+  const target = await withDefaultsIfNew(await findTarget(file, options.emit))
+  const leaving = target.provider.provisioner ? 'any' : []
+  const proposal = buildApplyProposal(
+    { file, version: 'newer', leaving },
+    { addons: 'all', withDefaults: true },
+  )
 
-  const target = await withDefaults(inFile, proposal, options)
   return { cluster: target.cluster, plan: await previewChange(proposal, target, options) }
 }

@@ -11,23 +11,20 @@ import {
 import { keptMachines } from '../../features/takeover/model.js'
 import { readTakeover } from '../../features/takeover/operate/record.js'
 import type { Cluster } from '../../model/cluster.js'
+import type { Emit } from '../../model/event.js'
 import { listPlannedSteps, type Plan } from '../../model/plan.js'
+import type { Problem } from '../../model/problem.js'
 import { readCertificate } from '../../pki/cas.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
 import { listFailedChecks } from '../change/baseline.js'
 import type { Proposal } from '../change/command.js'
-import type { ChangeContext } from '../change/context.js'
+import { type ChangeContext, withCluster } from '../change/context.js'
 import { listUnreachableMachines } from '../change/identify.js'
-import { previewChange } from '../change/path.js'
+import { planProposal } from '../change/propose.js'
 import type { PlanOptions } from '../options.js'
 import { conditions } from './conditions.js'
 
-/** The change that the operator has asked for, without new defaults. */
-interface Request {
-  target: Target
-  proposal: Proposal<PlanOptions>
-  options: PlanOptions
-}
+type Context = ChangeContext<PlanOptions>
 
 const switchOn = async (
   { cluster, state }: Target,
@@ -43,7 +40,7 @@ const switchOn = async (
 }
 
 /** After its first upgrade, only the key of its CA still shows it: kubeadm's is an RSA key. */
-export const wasTakenOver = async ({
+const wasTakenOver = async ({
   cluster,
   state,
 }: Pick<Target, 'cluster' | 'state'>): Promise<boolean> => {
@@ -76,60 +73,53 @@ const findRepair = (plan: Plan): string | undefined => {
 const listTitles = (names: readonly ProtectionName[]): string =>
   names.map((name) => protections[name].title).join(', ')
 
-/** Observes and plans like the command itself, which then reports everything that it finds. */
-const previewQuietly = (
-  proposal: Proposal<PlanOptions>,
-  cluster: Cluster,
-  { target, options }: Request,
-): Promise<Plan> =>
-  previewChange(proposal, createTarget(cluster, target.state.providerName), {
-    ...options,
-    dryRun: false,
-    emit: (event) => {
-      if (event.type !== 'warned' && event.type !== 'note') options.emit(event)
-    },
-  })
-
-const note = ({ options }: Request, text: string): void =>
+const note = ({ options }: Context, text: string): void =>
   options.emit({ type: 'note', level: 'info', text })
 
-const postpone = (request: Request, names: readonly ProtectionName[], trouble: string): [] => {
-  note(request, `left for a later run, because ${trouble}: ${listTitles(names)}`)
-  return []
-}
+const postpone = (context: Context, names: readonly ProtectionName[], trouble: string): void =>
+  note(context, `left for a later run, because ${trouble}: ${listTitles(names)}`)
 
-const leaveOff = (request: Request, name: ProtectionName, obstacle: string): [] => {
+const leaveOff = (context: Context, name: ProtectionName, obstacle: string): void => {
   const { title, line } = protections[name]
-  note(request, `left off, because ${obstacle}: ${title}. To switch it on, set ${line}`)
-  return []
+  note(context, `left off, because ${obstacle}: ${title}. To switch it on, set ${line}`)
 }
 
-/** Observes the cluster, and selects the protections that its health and their conditions allow. */
+/** Selects the protections that the health of the cluster and their conditions allow. */
 const selectPossible = async (
-  request: Request,
+  context: Context,
   undecided: readonly ProtectionName[],
 ): Promise<ProtectionName[]> => {
-  const { target, proposal } = request
-  const possible: ProtectionName[] = []
-
-  const validate = async (context: ChangeContext<PlanOptions>): Promise<[]> => {
-    const trouble = findTrouble(context)
-    if (trouble) return postpone(request, undecided, trouble)
-
-    for (const name of undecided) {
-      const obstacle = await conditions[name].findObstacle?.(
-        context,
-        await switchOn(target, [name]),
-      )
-      if (obstacle) leaveOff(request, name, obstacle)
-      else possible.push(name)
-    }
-
+  const trouble = findTrouble(context)
+  if (trouble) {
+    postpone(context, undecided, trouble)
     return []
   }
 
-  await previewQuietly({ intent: proposal.intent, validate }, target.cluster, request)
+  const possible: ProtectionName[] = []
+  for (const name of undecided) {
+    const desired = await switchOn(context.target, [name])
+    const obstacle = await conditions[name].findObstacle?.(context, desired)
+
+    if (obstacle) leaveOff(context, name, obstacle)
+    else possible.push(name)
+  }
+
   return possible
+}
+
+/** Plans like the command itself, which then reports everything that it finds. */
+const planQuietly = async (
+  proposal: Proposal<PlanOptions>,
+  context: Context,
+  names: readonly ProtectionName[],
+): Promise<Plan> => {
+  const emit: Emit = (event) => {
+    if (event.type !== 'warned' && event.type !== 'note') context.options.emit(event)
+  }
+
+  const quietContext = { ...context, options: { ...context.options, emit } }
+  const cluster = await switchOn(context.target, names)
+  return planProposal(proposal, withCluster(quietContext, cluster), { isPreview: false })
 }
 
 /**
@@ -137,55 +127,59 @@ const selectPossible = async (
  * be the reason for a refusal, such as that of a file with manual edits.
  */
 const selectAccepted = async (
-  request: Request,
+  proposal: Proposal<PlanOptions>,
+  context: Context,
   possible: readonly ProtectionName[],
 ): Promise<readonly ProtectionName[]> => {
-  const planWith = async (names: readonly ProtectionName[]): Promise<Plan> =>
-    previewQuietly(request.proposal, await switchOn(request.target, names), request)
+  const findRefusal = async (names: readonly ProtectionName[]): Promise<Problem | undefined> =>
+    (await planQuietly(proposal, context, names)).refusals?.[0]
 
-  const plan = await planWith(possible)
+  const plan = await planQuietly(proposal, context, possible)
   const repair = findRepair(plan)
-  if (repair) return postpone(request, possible, repair)
+  if (repair) {
+    postpone(context, possible, repair)
+    return []
+  }
   if (!plan.refusals?.length) return possible
 
   // The command is refused in any case, and says why.
-  if ((await planWith([])).refusals?.length) return []
+  if (await findRefusal([])) return []
 
   const accepted: ProtectionName[] = []
   for (const name of possible) {
-    const [refusal] = (await planWith([...accepted, name])).refusals ?? []
-    if (refusal) leaveOff(request, name, `the change would be refused with ${refusal.code}`)
+    const refusal = await findRefusal([...accepted, name])
+
+    if (refusal) leaveOff(context, name, `the change would be refused with ${refusal.code}`)
     else accepted.push(name)
   }
 
   return accepted
 }
 
-const withSwitchedOn = async (target: Target, names: readonly ProtectionName[]): Promise<Target> =>
-  names.length > 0 ? createTarget(await switchOn(target, names), target.state.providerName) : target
-
 /** A cluster that has never been in service gets all defaults, because nobody depends on it. */
-export const withDefaultsIfNew = (target: Target): Promise<Target> =>
-  withSwitchedOn(
-    target,
-    existsSync(target.state.served) ? [] : listUndecidedProtections(target.cluster),
-  )
+export const withDefaultsIfNew = async (target: Target): Promise<Target> => {
+  const { served, providerName } = target.state
+  if (existsSync(served)) return target
 
-/** Returns the target with the defaults that this run switches on, and says which ones wait. */
-export const withDefaults = async (
-  target: Target,
+  const cluster = await switchOn(target, listUndecidedProtections(target.cluster))
+  return createTarget(cluster, providerName)
+}
+
+/**
+ * Returns the spec of an existing cluster with the defaults that this run switches on, and says
+ * which ones wait.
+ */
+export const selectDefaults = async (
   proposal: Proposal<PlanOptions>,
-  options: PlanOptions,
-): Promise<Target> => {
-  if (!existsSync(target.state.served)) return withDefaultsIfNew(target)
-
+  context: Context,
+): Promise<Cluster> => {
+  const { target } = context
   const undecided = listUndecidedProtections(target.cluster)
-  if (undecided.length === 0 || (await wasTakenOver(target))) return target
+  if (undecided.length === 0 || (await wasTakenOver(target))) return target.cluster
 
-  const request = { target, proposal, options }
-  const possible = await selectPossible(request, undecided)
-  const accepted = possible.length > 0 ? await selectAccepted(request, possible) : []
-  if (accepted.length > 0) note(request, `new by default: ${listTitles(accepted)}`)
+  const possible = await selectPossible(context, undecided)
+  const accepted = possible.length > 0 ? await selectAccepted(proposal, context, possible) : []
+  if (accepted.length > 0) note(context, `new by default: ${listTitles(accepted)}`)
 
-  return withSwitchedOn(target, accepted)
+  return switchOn(target, accepted)
 }

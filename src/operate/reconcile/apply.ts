@@ -10,6 +10,7 @@ import { hasPassedAllChecks } from '../change/baseline.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ChangeContext } from '../change/context.js'
 import { hasWrongNameServers } from '../change/dns-warnings.js'
+import { selectDefaults } from '../defaults/switch-on.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
 import { warnOfPinnedClients } from './machines/pinned-clients.js'
 import { planRounds } from './plan/plan-rounds.js'
@@ -26,17 +27,22 @@ import { warnOfNewerPins } from './versions/newer-pins.js'
 export const buildApplyProposal = (
   intent: Omit<Intent, 'kind'>,
   scope: ApplyScope = {},
-): Proposal<PlanOptions> => ({
-  intent: { kind: 'apply', ...intent },
-  validate: (context) => {
-    if (scope.inFile) warnOfOtherEdits(context, scope.inFile)
-    noteMtuChange(context)
-    return runValidations(allValidations, context, scope.dataLost)
-  },
-  plan: (context) => planRounds(context, scope),
-  checkPreconditions: (context) => checkRoundPreconditions(context, scope),
-  warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfAddonDifferences,
-})
+): Proposal<PlanOptions> => {
+  const proposal: Proposal<PlanOptions> = {
+    intent: { kind: 'apply', ...intent },
+    complete: scope.withDefaults ? (context) => selectDefaults(proposal, context) : undefined,
+    validate: (context) => {
+      if (scope.inFile) warnOfOtherEdits(context, scope.inFile)
+      noteMtuChange(context)
+      return runValidations(allValidations, context, scope.dataLost)
+    },
+    plan: (context) => planRounds(context, scope),
+    checkPreconditions: (context) => checkRoundPreconditions(context, scope),
+    warnOfUnapplied: scope.addons === 'all' ? undefined : warnOfAddonDifferences,
+  }
+
+  return proposal
+}
 
 export const getApplyOutcome = ({
   changed,

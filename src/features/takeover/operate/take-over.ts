@@ -290,19 +290,22 @@ export const takeOverDiscovered = async (
     await mkdir(state.dir, { recursive: true, mode: 0o700 })
     await writeClusterFiles(file, clusterFile, secret)
 
-    const { cluster, problems } = await loadClusterFile(file, createHostResolver(discovery))
+    const { cluster: asNew, problems } = await loadClusterFile(file, createHostResolver(discovery))
     throwIfProblems(problems.filter(({ severity }) => severity === 'error'))
+
+    // The cluster has no record yet, so loading its file has added this default of a new cluster.
+    const { fastFailover: _, ...cluster } = asNew as Cluster
     if (!(await adoptCAs(state.pki, cas.files))) await replaceCAs(state.pki, cas.files)
-    await prepareTakeover(cluster as Cluster, request)
+    await prepareTakeover(cluster, request)
     await forgetObserved(state)
 
-    for (const warning of findLeftovers(discovery, cluster as Cluster)) {
+    for (const warning of findLeftovers(discovery, cluster)) {
       request.emit({ type: 'warned', problem: warning })
     }
 
     const { by, at, generation } = (await readApplied(state)) as ChangeRecord
     return {
-      cluster: cluster as Cluster,
+      cluster,
       file,
       by,
       at,

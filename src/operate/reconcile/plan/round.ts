@@ -66,6 +66,8 @@ export interface ApplyScope extends Omit<BuildOptions, 'previous' | 'goal'> {
   inFile?: Cluster | undefined
   /** The command's own edit of the keys. It comes before the rounds, which depend on the keys. */
   edit?: KeyEdit
+  /** Whether a cluster that exists may get new defaults. Only for `up`, `apply` and their plan. */
+  withDefaults?: boolean
   /** Describes the first round. */
   aim?: string
   /**
