@@ -9,7 +9,7 @@ kind: Cluster
 metadata:
   name: stacked
 spec:
-  kubernetesVersion: v1.37.3
+  kubernetesVersion: v1.37.4
   # The virtual IP: an unused address in the machines' subnet. keepalived assigns it to one of the balancers, and moves it if that one
   # fails.
   endpoint:

@@ -7,9 +7,9 @@ const bundle = join(import.meta.dirname, '../bundle')
 /** The Go module of each component, by its directory in bundle/. */
 const components = [
   [/^kubernetes(-[\d.]+)?$/, 'k8s.io/kubernetes'],
-  [/^etcd$/, 'go.etcd.io/etcd/server/v3'],
-  [/^runtime$/, 'github.com/containerd/containerd/v2'],
-  [/^coredns$/, 'github.com/coredns/coredns'],
+  [/^etcd(-3\.6\.\d+)?$/, 'go.etcd.io/etcd/server/v3'],
+  [/^runtime(-[\d.]+)?$/, 'github.com/containerd/containerd/v2'],
+  [/^coredns(-[\d.]+)?$/, 'github.com/coredns/coredns'],
 ]
 
 /** @type {(directory: string, module: string) => string} */

@@ -16,14 +16,17 @@ import { getEtcdMinor } from './etcd-versions.js'
  * earlier releases stay, with unchanged directories, because clusters still run them.
  */
 export const pinnedModules: Readonly<Record<VersionedComponent, Record<string, string>>> = {
-  containerd: { '2.4.2': 'runtime' },
-  runc: { '1.5.2': 'runtime' },
+  containerd: { '2.4.2': 'runtime', '2.4.4': 'runtime-2.4.4' },
+  runc: { '1.5.2': 'runtime', '1.5.4': 'runtime-2.4.4' },
   etcd: {
     '3.5.36': 'etcd-3.5',
+    '3.5.37': 'etcd-3.5.37',
     '3.6.16': 'etcd',
+    '3.6.18': 'etcd-3.6.18',
     '3.7.4': 'etcd-3.7',
+    '3.7.5': 'etcd-3.7.5',
   },
-  coredns: { '1.14.7': 'coredns' },
+  coredns: { '1.14.7': 'coredns', '1.15.0': 'coredns-1.15.0' },
 }
 
 type VersionedCluster = Pick<Cluster, 'etcd' | 'componentVersions' | 'heldVersions'>

@@ -2,7 +2,7 @@ import { defaultNodePortRange } from '../model/node-ports.js'
 
 /** All defaults of the cluster file. Defaults that depend on other fields are in convert.ts. */
 export const defaults = {
-  kubernetesVersion: 'v1.37.3',
+  kubernetesVersion: 'v1.37.4',
   endpointPort: 6443,
   balancer: 'haproxy-keepalived',
   timing: 'fast',

@@ -17,7 +17,9 @@ export interface PinnedVersion {
  */
 export const kubernetesVersions: Readonly<Record<string, PinnedVersion>> = {
   'v1.36.3': { module: 'kubernetes', released: '2026-07-22T18:07:38Z', agnhost: '2.63.0' },
+  'v1.36.8': { module: 'kubernetes-1.36.8', released: '2026-12-08T22:09:26Z', agnhost: '2.63.0' },
   'v1.37.3': { module: 'kubernetes-1.37.3', released: '2026-11-25T10:39:40Z', agnhost: '2.66.1' },
+  'v1.37.4': { module: 'kubernetes-1.37.4', released: '2026-12-08T22:08:35Z', agnhost: '2.66.1' },
 }
 
 const toMinorPrefix = (version: string): string => version.replace(/\d+$/, '')
@@ -56,7 +58,7 @@ const minorVersions: Readonly<Record<number, MinorVersion>> = {
   35: { base: 'v1.36.3', removedApis: ['storagemigration.k8s.io/v1alpha1'] },
   36: { base: 'v1.36.3', removedApis: ['scheduling.k8s.io/v1alpha1'] },
   37: { base: 'v1.37.3', removedApis: ['scheduling.k8s.io/v1alpha2'] },
-  38: { base: 'v1.37.3', removedApis: [] },
+  38: { base: 'v1.37.4', removedApis: [] },
 }
 
 export const supportedMinors: readonly number[] = Object.keys(minorVersions).map(Number)

@@ -3,10 +3,15 @@
 // The words in the messages of quorate, Go's library, the programs in the command below, and the
 // components in Go's module cache. When it was generated, bundle/ pinned:
 //   k8s.io/kubernetes@v1.36.3
+//   k8s.io/kubernetes@v1.36.8
 //   k8s.io/kubernetes@v1.37.3
+//   k8s.io/kubernetes@v1.37.4
 //   go.etcd.io/etcd/server/v3@v3.6.16
+//   go.etcd.io/etcd/server/v3@v3.6.18
 //   github.com/containerd/containerd/v2@v2.4.2
+//   github.com/containerd/containerd/v2@v2.4.4
 //   github.com/coredns/coredns@v1.14.7
+//   github.com/coredns/coredns@v1.15.0
 //
 // The filter hides a word that is missing here, and a test fails if bundle/ pins other versions.
 // Build the bundle of each pinned Kubernetes version from source, install the packages haproxy,
@@ -14,742 +19,835 @@
 //   node scripts/generate-log-words.mjs /usr/sbin/{haproxy,nginx,keepalived,corosync} \
 //     /usr/lib/*/systemd/libsystemd-core-*.so
 export const messageWords: string = `
-a aaaa abac abac's abandom-freelist abandon able abort aborted aborting aborts about above absence absent absentownercache absolute abstract
-accept acceptable accepted accepting accepts access accessed accessible accessing accessmode accessor accommodate according accordingly
-account accounted accounting accounts accurate achieved acknowledged acknowledges acme acquire acquired acquiring across act acted action
-actions activate activated activating activation active activedeadlineseconds activepods activestate activity acts actual actualsize
-actualstateofworld actuated actuation adaptation adapter add add-on add-ons add/delete add_key added added/updated added/updated/deleted
-adding addition additional additionalprintercolumns additionalproperties addon addon-down addon-needs-go addon-not-applied addon-not-ready
-addon-removal-loses addon-repeated addons addpod addr addr-spec address address-leaves-pool address-loses-metallb address-on-no-interface
-addresses addresstype adds adjust adjusted adjusting adjustment adjustpriority administers administrators admission admission-control
-admissionreview admit admits admitted adopt adopt-not-possible adopted adopted-cluster-stays advance advancing advert advert_int advertise
+a a-z aaaa abac abac's abandom-freelist abandon able abort aborted aborting aborts about above absence absent absentownercache absolute
+abstract accept accept-socket acceptable accepted accepting accepts access access_log accessed accessible accessing accessmode accessmodes
+accessor accommodate according accordingly account accounted accounting accounts accurate achieved ack acknowledged acknowledges acl acme
+acquire acquired acquiring across act acted action actions activate activated activating activation active activedeadlineseconds activepods
+activestate activity acts actual actualsize actualstateofworld actuated actuation adaptation adapter add add-on add-ons add/delete add_key
+added added/updated added/updated/deleted adding addition additional additionalprintercolumns additionalproperties addon addon-down
+addon-files-outdated addon-needs-go addon-not-applied addon-not-ready addon-removal-loses addon-repeated addons addpod addr addr-spec
+address address-leaves-pool address-loses-metallb address-on-no-interface addresses addresstype adds adjust adjust_rollover_point adjusted
+adjusting adjustment adjustpriority admindown administers administratively administrators admission admission-control admissionreview admit
+admits admitted adopt adopt-not-possible adopted adopted-cluster-stays adopting advance advancing advert advert_int advertise
 advertise-client-url advertise-client-urls advertiseaddress advertised advertisement advertisements advertisepeerurls advertises advertising
-adverts advise aead aes aes-gcm aescbc aesgcm affected affects affinities affinity affinity/anti-affinity after after_roundtrip afterwards
-again against age age-encryption age-keygen agems agent ages agg agg-discovery aggregated aggregated-api-down aggregation
-aggregationcontroller aggregationrule agnhost agnostic ago agree agrees ahead ahosts aka alarm alarms alert alerts alg algorithm algorithms
-alias aliases alice align aligned alignment alive alives all allbackups allocatable allocate allocated allocatepod allocating allocation
-allocation's allocations allocator allocators allocresp allocsize allotted allow allow-list allow-untagged-cloud allow/deny/noopinion
-allow_family allowd allowed allowedcn allowedcns allowedhostname allowedhostnames allowedtopologies allowedunsafesysctls allowedvalue
-allowillegalreads allowillegalwrites allowing allowlist allowlisted allows allowschedulingoncontrolplanes allowwatchbookmarks alone along
-alpha alpha-level alphanumeric alpn already already-used also alter altered alternate alternative alternativenames although always
-alwaysallow ambiguous ambiguous-machine-name amd among amount an analysing analytics ancestor anchor anchors and and/or android angle-addr
-anneal annot annotation annotations annotationsgetter announce announced announcedinterfacestoexclude announcement announces anode anonymous
-anonymousauth another ansible_host ansible_port ansible_ssh_private_key_file ansible_user answer answered answers anti anti-affinity
-antiwindup anwer any anybody anymore anything anyway anyways apart apf api api-request-refused api-server api-server-not-ready
-api-server-timed-out api-server-version-differs api-unreachable api-version api_installer apiendpoint apiextensions-apiserver apigroups
-apilifecycle apis apiserver apiserver-identity apiserver_loadbalancer_domain_name apiserverendpoint apiserverid apiserverport apiservers
-apiservice apiserviceregistrationcontroller apiservices apiversion apiversion/kind apos app apparmor apparmor-default-profile
-apparmor-denies-signals apparmor-profile appear appearance appears append appended appending appendquote appends applicable application
-application/json application/octet-stream application/xml application/yaml applications applications-not-ready applications-still-starting
-applicationspendingreason applied applier applies apply applyconfiguration applyentrynormal applying applyoomscoreadj applyscale
-applysnapshot applytxn approval approve approved approvedexpiration apt apt-cache apt-config apt-get apt_install arbitrary arch architecture
-architectures archive are area aren aren't arg args argument arguments arith arithmetic armed around arp arping array arrays arrival arrive
-arrives artefact artefacts as as-is ascii aside ask asked asking asks asn assembling assert assertion assess assessment assets assign
-assign/convert assigned assigning assignment assignments assignquota assigns associated assume assumed assumepod assumepodvolumes assumes
-assuming ast asw async asynchronously asyncstoragewrites at atkey atom atomic atomicevents attach attach-detach attach/detach attachable
-attachableplugin attachdetachcontroller attachdisk attached attachedvolume attacher attachfiledevice attaching attachment attachments attack
-attacks attempt attempted attempting attempts attempttodelete attempttodeleteitem attempttoorphan attention attest attestation attr
-attribute attributes attrs audience audiences audit auditannotation auditannotationcondition auditpolicy auth auth_hmac authconfig
-authenticate authenticated authenticates authenticating authentication authentication-config authentication-kubeconfig
-authenticationconfiguration authenticator authinfo authinforesolver authoritative authoritativestore authorities authorities-damaged
-authorities-not-replaceable authority authority-expired authority-expiring authorization authorization-kubeconfig authorization-mode
-authorizationconfiguration authorize authorized authorizer authorizername authorizing authprovider authz auto auto-compaction-mode
-auto-detection auto-generated auto-update autoleave automatic automatically autopather autoregister autoscaler autoscalers autoscaling
-availability available average avoid avoided await awaited awaiting aware away awesome awk aws aws_access_key aws_access_key_id
-aws_endpoint_url aws_region aws_secret_access_key azure b back back-conversion back-off backed backend backends background backing
-backlogged backoff backofflimit backoffqueue backslash backslashes backsteps backup backup-bucket-unusable backup-damaged
-backup-directory-unusable backup-file-missing backup-host backup-key-unusable backup-key-wrong backup-needs-keys backup-not-possible
-backup-not-proven backup-of-another-cluster backup-of-observed-cluster backup-overdue backup-place-unusable backup-too-new
-backup-version-unsupported backup-without-keys backups bad bad/unhandled badvers balance balancer balancer-backend-down
+adverts advise advisory advmss aead aes aes-gcm aescbc aesgcm af_inet af_unix affect affected affects affinities affinity
+affinity/anti-affinity after after_roundtrip afterwards again against age age-encryption age-keygen agems agent agent-addr agent-port agents
+ages agg agg-discovery aggregated aggregated-api-down aggregation aggregationcontroller aggregationrule agnhost agnostic ago agree agrees ah
+ahead ahosts aio aka alarm alarms alert alerts alg algorithm algorithms alias aliases alice align aligned alignment alive alives all
+allbackups alloc allocatable allocate allocated allocatedevice allocatepod allocating allocation allocation's allocations allocator
+allocators allocresp allocsize allotted allow allow-list allow-untagged-cloud allow/deny/noopinion allow_family allow_pods allowd allowed
+allowedcn allowedcns allowedhostname allowedhostnames allowedtopologies allowedunsafesysctls allowedvalue allowevenmembers allowillegalreads
+allowillegalwrites allowing allowlist allowlisted allows allowschedulingoncontrolplanes allowwatchbookmarks alone along alpha alpha-level
+alphanumeric alpn already already-used also alter altered alternate alternative alternativenames although always alwaysallow ambient
+ambiguity ambiguous ambiguous-machine-name amd among amount an analysing analytics analyzers analyzis ancestor anchor anchors ancillary and
+and/or android angle-addr anneal annot annotate annotation annotations annotationsgetter announce announced announcedinterfacestoexclude
+announcement announces anode anonymous anonymousauth another ansible ansible_host ansible_port ansible_ssh_private_key_file ansible_user
+answer answered answers anti anti-affinity antiwindup anwer any anybody anymore anyone anything anyway anyways apart apf api
+api-request-refused api-server api-server-not-ready api-server-timed-out api-server-version-differs api-unreachable api-version
+api_installer apiendpoint apiextensions-apiserver apigroups apilifecycle apis apiserver apiserver-count apiserver-identity
+apiserver_loadbalancer_domain_name apiserverendpoint apiserverid apiserverport apiservers apiservertracing apiservice
+apiserviceregistrationcontroller apiservices apiversion apiversion/kind apos app app-layer apparmor apparmor-default-profile
+apparmor-denies-signals apparmor-profile appear appearance appeared appears append appended appending appendquote appends applet applicable
+application application/json application/octet-stream application/xml application/yaml applications applications-not-ready
+applications-still-starting applicationspendingreason applied applier applies apply applyconfiguration applyentrynormal applying
+applyoomscoreadj applyscale applysnapshot applytxn approval approve approved approvedexpiration apt apt-cache apt-config apt-get apt_install
+arbitrary arch architecture architectures archive are area aren aren't arg args argument arguments argv arith arithmetic armed around arp
+arping array arrays arrival arrive arrived arrives artefact artefacts aru as as-groups as-is as-uid as-user-extra ascii aside ask asked
+asking asks asn assembling assert assertion assess assessment assets assign assign/convert assigned assigning assignment assignments
+assignquota assigns associated assume assumed assumepod assumepodvolumes assumes assuming ast asw async asynchronously asyncstoragewrites at
+atb atb_list atkey atom atomic atomicevents atoms attach attach-detach attach/detach attachable attachableplugin attachdetachcontroller
+attachdisk attached attachedvolume attacher attachfiledevice attaching attachment attachments attack attacks attempt attempted attempting
+attempts attempttodelete attempttodeleteitem attempttoorphan attention attest attestation attr attribute attributes attrs audience audiences
+audit auditannotation auditannotationcondition auditpolicy aug auth auth_hmac authconfig authenticate authenticated authenticates
+authenticating authentication authentication-config authentication-kubeconfig authenticationconfiguration authenticator authinfo
+authinforesolver authoritative authoritativestore authorities authorities-damaged authorities-not-replaceable authority authority-expired
+authority-expiring authorization authorization-kubeconfig authorization-mode authorizationconditionsreview authorizationconfiguration
+authorizationoptions authorize authorized authorizer authorizername authorizing authprovider authz auto auto-compaction-mode auto-detection
+auto-generated auto-leaving auto-update auto_tie_breaker autofs autogenerated autoindex autoleave automatic automatically automount
+automount_dead autopather autoregister autoscaler autoscalers autoscaling auxiliary avail availability available average averaged avg avoid
+avoided await awaited awaiting aware away awesome awk aws aws_access_key aws_access_key_id aws_endpoint_url aws_region aws_secret_access_key
+azure b back back-conversion back-off backed backend backend's backend/server backends backfill background backing backing-file backlog
+backlogged backoff backofflimit backoffqueue backslash backslashes backsteps backstop backup backup-bucket-unusable backup-damaged
+backup-directory-unusable backup-file-missing backup-host backup-key-unusable backup-key-wrong backup-needs-keys backup-not-found
+backup-not-possible backup-not-proven backup-of-another-cluster backup-of-observed-cluster backup-overdue backup-place-unusable
+backup-too-new backup-version-unsupported backup-without-keys backups bad bad/unhandled badvers balance balancer balancer-backend-down
 balancer-cannot-take-over balancer-configurations-differ balancer-hand-over-taken-back balancer-hand-over-unfinished
 balancer-majority-in-one-zone balancer-members-differ balancer-members-stuck balancer-node-id-unusable balancer-not-replaceable
 balancer-not-running balancer-omits-api-server balancer-outside-quorum balancer-start-failed balancer-unsupported-when-hosted
-balancer-votes-unencrypted balancerfiles balancers ban bandwidth banned banner bans bare barrier barwidth base base-uri base_image_size
-basecontext based basedir baseendpointinfo baseerr baseline baselines baseschema bash basic bastion batch bbolt bcrypt be bearer became
-because become becomes becoming been before before-join-time beforehand began begin begin_join beginning begins begun behavior behaviour
-behind being belong belonging belongs below bench benchmark beside besides best best-effort bestpeer beta-level better between beyond
-bfd_instance big bigger billion binaries binary binary's bind bind-mount bind-mounting bindaddress binded binder binders binding
-bindingconditions bindings bindmount bindport binds bindverb bit bitmap bitmask bits blackholed blank blkdiscard blkid blob blobs block
-blockcim blockcimdiff blocked blocker blockfile blocking blockio blockio-class blockio-config-file blockownerdeletion blocks
-blockvolumemapper bmpstring boarders boat body bodyallowed bodybytes bogus boilerplate boltdb bookmark bookmarkinfo bool boolean boot booted
-boots bootstrap bootstrap-token bootstrapped bootstrapping bootstrapsigner bootstraptokens both bottom bound bound-constrained bounds bpf
-bpf_cgroup_device bpf_f_allow_multi bpf_prog_attach bpf_prog_detach br_netfilter brace braces bracket branch break breaking breaks bridge
-bring broadcast broadcasted broadcaster broadcasts broke broken browser browsers btime btrfs bubble bucket buckets budget budgets buffer
-buffered bufpipe bug build build-failed builder building builds buildworkload built built-in builtin bulk bumped bumping bundle
-bundle-archive-lacks-parts bundle-incomplete bundled bundles burst bus busctl busy busyfactor but by bypass bypassed bypassing byte
-byte-stream bytes bytesreceivedpersecond bytessentpersecond c c/sec ca ca-file ca_bundle cacertificatevalidityperiod cache cache-based
-cache-disk-full cached cachedigest cachekey cachekeytype cacher caches caching cachingobject cacontentprovider caddyfile cadvisor cafile
-calculate calculateandchecknodeallocatableresources calculated calculates calculating calculation calico call callback callcost called
-caller calling calls callsite came campaign can can't canal caname canary cancel canceled canceling cancellation cancelled cancelling
-cancelrequest candidate candidates cannot cannot-listen canonical canonicalize cap capabilities capability capable capacity capping caps
-card care carries carry cas cascading case cases cast casting cat catalog catch catch-all catch-up categories caught cause caused causes
-cbor cd cdi cel cell cells cert cert/key certain certdirectory certfile certificate certificate's certificate-authority
-certificate-authority-data certificate-expiring certificate-name-missing certificateauthoritydata certificates certificatesigningrequest
-certificatestatus certificatevalidityperiod certification certpool certs certsans cfnumbergetvalue cfs cg cgi cgo cgroup cgroup-root
+balancer-votes-unencrypted balancerfiles balancers balancing ban bandwidth banned banner bans bare barrier barwidth base base-uri
+base_image_size basecontext based basedir baseendpointinfo baseline baselines baseschema bash basic bastion batch batches batchsize bbolt
+bcrypt be bearer became because become becomes becoming been before before-join-time beforehand began begin begin_join begin_request
+beginning begins begun behavior behaviour behind being belong belonging belongs below bench benchmark beside besides best best-effort
+bestpeer beta beta-level better between beyond bfd bfd_check bfd_instance bfds big bigger billion binaries binary binary's bind bind-mount
+bind-mounting bindaddress binded binder binders binding bindingconditions bindings bindmount bindport binds bindto bindverb bit bitmap
+bitmask bits bk_f_forced_id blackbox blackholed blank blkdiscard blkid blob blobs block blockcim blockcimdiff blocked blocker blockfile
+blocking blockio blockio-class blockio-config-file blockownerdeletion blocks blockvolumemapper blueprint bmpstring boarders boat body
+bodyallowed bodybytes bodyless bogus boilerplate boltdb bookkeeping bookmark bookmarkinfo bool boolean boot booted boots bootstrap
+bootstrap-token bootstrapped bootstrapping bootstrapsigner bootstraptokens both bottom bound bound-constrained bounds bpf bpf-firewall
+bpf-foreign bpf-lsm bpf_cgroup_device bpf_f_allow_multi bpf_prog_attach bpf_prog_detach br_netfilter brace braces bracket branch break
+breaking breaks bridge bring broadcast broadcasted broadcaster broadcasts broke broken browser browsers btime btrfs bubble bucket buckets
+budget budgets buf buffer buffered buffers bufpipe bufs bug bugs build build-failed builder building builds buildworkload built built-in
+builtin bulk bumped bumping bundle bundle-archive-lacks-parts bundle-incomplete bundled bundles burst bus busctl busy busy-polling
+busyfactor but by bypass bypassed bypassing byte byte-stream bytes bytesreceivedpersecond bytessentpersecond c c/sec ca ca-file ca_bundle
+cacertificatevalidityperiod cache cache-based cache-disk-full cacheable cached cachedigest cachekey cachekeytype cacher caches caching
+cachingobject cacontentprovider caddyfile cadvisor cafile calculate calculateandchecknodeallocatableresources calculated calculates
+calculating calculation calendar calico call callback callbacks callcost called caller calling calls callscreen callsite came campaign can
+can't canal caname canary cancel canceled canceling cancellation cancelled cancelling cancelrequest candidate candidates cannot
+cannot-listen canonical canonicalize cant cap capabilities capability capable capacity capped capping caps capture card care carries carry
+cas cascading case cases cast casting cat catalog catch catch-all catch-up categories caught cause caused causes causing cbor cd cdi cel
+cell cells cert cert/key certain certdirectory certfile certificate certificate's certificate-authority certificate-authority-data
+certificate-expiring certificate-name-missing certificateauthoritydata certificates certificatesigningrequest certificatestatus
+certificatevalidityperiod certification certpool certs certsans cfnumbergetvalue cfs cg cgi cgo cgroup cgroup-compat cgroup-root
 cgroupdriver cgroupfs cgroupname cgrouproot cgroups cgroups-per-qos cgroupsperqos cgroupsvalidator chain chainexists chaining chains
-challenge chan change changed changed-since-adoption changepolicy changes changing channel channer chap char character characters chars
-chart chart-source-unclear charts check check-etcd check-not-observed check-ssl checked checker checkers checkids checking
-checkinitialhashkv checkout checkpoint checkpoint/restore checkpointcontainer checkpointed checkpointing checkpointname checkpointpod
-checkpointpodrequest checkpointrestoreoptions checkquorum checks checks-failed checksum checksums child child_wait_time children chmod
-choice choices choose choosing chose chosen chown chunk chunked chunks cib cibadmin cidr cidrrangeallocator cidrs cilium cim cimdiff cimfs
-cims cinder cipher ciphersuite circular cis cisnode city claim claim's claimed claiming claimref claims claimvalidationcondition class
-classes classification classify clause cle clean cleaned cleaner cleaning cleanly cleans cleanup cleanup-node cleanupperiod clear clear-page
-clear-page-element cleared clearfreelist clearing clearquota clearquotaondir clears cli client client's client-ca-file client-cert
-client-cert-data client-certificate client-certificate-data client-fin client-go client-hs client-key client-key-data clientcert
-clientcertfile clientconfig clientconn clienthello clientkeyexchange clientkeyfile clientmanager clientping clients clientsallowcarotation
-clientset clientsets clientstream clientstreams clienturl clobbering clock clock-far-off clocks clocks-differ clone clone_pidfd cloned
-clonefile close closed closehandle closeidleconnections closenotify closer closes closewrite closing cloud clouds cluster cluster's
-cluster-admin cluster-built-by-quorate cluster-changed-elsewhere cluster-differs-from-file cluster-file-missing cluster-in-two-places
-cluster-info cluster-leftovers cluster-locked cluster-locked-by-unknown cluster-name-taken cluster-not-built cluster-not-known-here
-cluster-not-observable cluster-not-observed cluster-only-observed cluster-scope cluster-scoped cluster-unhealthy cluster-version
-cluster_authentication_trust_controller cluster_name clusterargument clustercidr clustercidrs clusterconfiguration clusterdns clusterdomain
-clusterid clusterip clusteriprange clusterips clusternetwork clusterplan clusterrole clusterroleaggregator clusterrolebinding
-clusterrolebindings clusterroles clusters clusterstate clustertrustbundle clustertrustbundleprojection clustertrustbundles cmd cmp cn cname
-cni cni_hostport code code-gen codec codes coding cold collect collectible collecting collection collectionpath collections collector
-collects collectwithstability collision collisioncount colon color colours column columns combination combined come comes comma
-comma-separated command command-failed command-line command-timed-out command-timeout commandconfig commandcontext commander commands commas
-comment comments commit committed committing common commonname commonroot communicating communication compact compacted compaction
-compactionretention compactor compactrevision compacts comparable compare compare-and-swap compare-and-swaps comparebindmountandsymlinks
-compared comparedrevisions comparelistvaluesatindex comparer compares comparing comparison compat compatibility compatible compgen
-compilation compile compiled compiles compiling complaint complete completed completedindexes completely completes completesync completion
-complex compliant component component-failing component-flag-rejected component-rejects-setting component-switched-off
-componentglobalsregistry components compose composing composite composited compositepodgroup compositepodgroups compositepodgrouptemplate
-composition compress compressed compressible compression compressor compute computed computepodactions computer computer-slow computers
-computing concatenations concludes concrete concurrency concurrent concurrent-cron-job-syncs concurrent-daemonset-syncs
-concurrent-device-taint-eviction-syncs concurrent-ephemeralvolume-syncs concurrent-horizontal-pod-autoscaler-syncs concurrent-job-syncs
-concurrent-node-lifecycle-syncs concurrent-node-status-updates concurrent-node-syncs concurrent-resourceclaim-syncs
-concurrent-service-endpoint-syncs concurrent-statefulset-syncs concurrently concurrentnodelifecyclesyncs condition conditionalauthorizername
-conditions conditionsawaredecision conditionsawaredecisions conf confchange confchangecontext confidence config config-manager
-config_nft_queue configmap configmaps configmapsleases configs configsource configurable configuration configuration-taken-back
-configurations configure configured configures configuring configurition configz confirm confirmation confirmed conflict conflicted
-conflicting conflicts conform confpath confstate confstates confugiration conn conncontext conncount connect connect-src connect_timeout
-connect_timeout_ms connected connecting connection connection-failed connections connectiontimeout connectivity connector connects connid
-conntrack conntrack-max-per-core conntrack-min consecutive consensus consider considering consist consistency consistent consistentindex
-consistently console constant constraining constraint constraints construct constructblockvolumespec constructed constructing constructor
-constructvolumespec consume consumearray consumed consumedcapacity consumeobject consumers consumes consuming contact contacted contacting
-contacts contain contained container container's container-level container-termination container_id containerconfig containerd
-containerd-folder containerd-folder-differs containerd-shim containerd_registries_mirrors containereventresponse containerfs containerid
-containerized containerlogmaxfiles containerlogmaxworkers containerlogmonitorinterval containermanager containermap containerpath
-containerport containerruntimeendpoint containers containers-running containers_to_restart containerspec containerstats containerstatus
-containing contains content content-encoding content-length content-type content_length contention contents contenttype context context's
-contextdialer contexts continue continued continues continuing continuous continuously contradict control control-plane control-plane-join
-control-plane-not-started control-plane-prepare control-plane-stays-down control-plane-without-etcd control-planes controller controller's
-controller-manager controller-not-permitted controllerkind controllermanager controllerref controllerrevision controllerrevisions
-controllers controlplane controlplaneendpoint controlplaneloadbalancing controlplanes controls conversion conversionclient convert converted
-converter convertible converting coo cookie cookiejar cookies coordinates copied copies copy copy-page copy_file_range copybufpool copying
-copyquotedbuffer cordon cordoned cordons core coredns coredns-disruption-budget-missing coredns-not-updated coredns-replicas-missing
-coredns-would-preempt corefile coreid cores corosync corosync-cfgtool corosync-keygen corosync-qdevice corosync-quorumtool correct corrected
-correction corrections correctly corresponding corrupt corrupted corruptedmount corruption cors cost costs could couldn't count counted
-counter counters counting countonly counts cover coverage covering-routes covers covert cp cpg cpu cpu_time_us cpuaccounting
-cpucfsquotaperiod cpumanager cpus cpuset cpuweight cr crash crashed crashes crc crd crd-autoregister crdfinalizer crds create
-create/start/delete createcontainer created created_by createdat creatednotify createlistener createpodsandbox createprojectid creates
-createstrategy createtwowaymergepatch creatign creating creating/updating creation credential credentialproviderconfig
-credentialproviderresponse credentials credit credsrequirement credstatedenied credstatefailed credstatefresh credstatewait
-credstatewaitrefresh cri crio criteria criterion critical criu crl crlf crlsign crm_attribute crm_mon crm_node crm_resource cron cronjob
-cronjobcontroller cross-device cross-field cross-origin crossed crosssigned crt crud crypto/tls crypto_cipher crypto_hash cryptoconfig
-cryptographically csi csidriver csidriverlister csidriverssynced csinode csinode's csinodelister csinodeupdater csipersistentvolumesource
-csistoragecapacity csivolumehealth csk/ksk csr csrs ctl ctr ctrl-c curdir curl current current-context currentcl currentcontext
-currentimages currentkey currently currentreadycondition currentshimversion currentversion curve curvepreferences curves custom
-customcpucfsquotaperiod customresourcedefinition customresourcedefinitions cut cuts cycle cycle-state cyclestate d d_type daddr daemon
-daemon-reload daemons daemonset daemonsets damaged dangling dark dash dashboard dashed dashes data data-dir data/hash database databasebytes
-databases databuffer datadir datadirectory datadog datagram date date-time day days dayseconds db dbfile dbsize dbus dd ddress deactivate
-deactivated dead deadline deadlock deal deallocate deallocated deallocation deb debian debian-archive-keyring debian-keys-too-old
-debian-packages-failed debianservers debug decide decided decides decision decksize declaration declarationpattern declarations declarative
-declaratively declare declared declares decltype decodable decode decoded decoder decoding decommissioned decomposed decompress
-decompression decorator decrease decreased decreasing decrement decremented decrementing decrypt decrypted decrypting decryption decrypts
-dedicated dedupdeltas deep deepcopy deepcopyobject deeply default default-disabled default-enabled default-server default_backend
-default_size defaultcpuset defaulted defaultfeaturesupportchecker defaulting defaultmode defaultpaths defaultpodsysctls defaults
-defaulttransport defaultvolumetype defaultweights defer deferred deferreturn deferring define defined defines definite definition
-definitions defrag defragment defragmentation defragmented defragmenting degraded degree deivce dejavu dek dek-info del delay
-delay_before_retry delay_loop delayed delaying delays delegated delegating deletable delete deleteallcontent
-deleteallcontentforgroupversionresource deleteclaim deletecollection deletecontainer deleted deletedependents deletedfinalstateunknown
-deleteeachitem deletefinalstateunknown deleteop deleteoptions deletepod deleter deleterange deletes deleteserviceaccounttoken deletestrategy
-deletevolume deletevolumeoperation deleting deletingdependents deletion deletions deletiontimestamp deliver delivered delivers delta
-deltafifo deltas demand denial denied deniedexpiration denies denominator deny denying denyserviceexternalips depend dependant dependencies
-dependency dependencycheck dependent dependents depending depends deploying deployment deployment's deploymentrollback deployments
-deprecated deprecation deprecations depricated depth der dereference deregistered deregistering deregisterplugin deregistration derive
-derived desc descent describe describe_health describeconflict describes describewithstability description descriptor descriptors
-deserialize desired desired-state-of-world desired_state_of_world desirednumqueues desiredstateofworld despite destination destinations
-destroy destroying detach detachdisk detached detaches detachfcdisk detachfiledevice detaching detachiscsidisk detail details detect
-detect-local detect-local-mode detected detection detector detects determine determined determines determining dev device device's
-deviceclass devicemounter devicemountpath devicepath devicepaths devices devicesubrequest devicetaintrule devicetaintrules devicetype
-devmapper devnumglobal devnumpod df diag diagram dial dialed dialer dialing dialtlscontext did didn't die died diff diffdetail differ
-differed difference differences differencing different differing differs diffid diffids digest digest-mismatch digests digit digits dir
-direct directions directive directives directly director directories directory dirent dirfs dirname dirs dirstat dirty disable
-disable-admission-plugins disable_apparmor disabled disabled_plugins disableforcedetachontimeout disables disabling disagree disallowed
-disallowing disarm disarming disarms discard discarded discarding discards disconnect disconnected disconnecting disconnects discouraged
-discover discovered discovering discovery discovery's discovery-proxy discoverycontroller discoverydb discoverymanager discoveryurl
-discriminated discriminator discriminators disjoint disk disk-full disk-nearly-full disks dispatch dispatched dispatcher dispatching display
-disproved disruptedpods disruption disruptionmode disruptions disruptiontarget disrupts distance distances distinct distributed distribution
-distro diverges divide divisible dll dm dm-meta dm-verity dm_list_versions dm_verity dmsetup dmverity dmverity_mode dnf dnfpackages dns
-dns_label dnsclusterfirst dnsconfig dnskey dnsname dnsnames dnsprogramminglatency dnssec dnstap do dobindsubpath doc docker
-docker-content-digest dockercfg docs doctor doctor-examined-nothing doctor-input-too-large doctor-path-unreadable document documentation
-documents doencode does doesn't doh_method domain domain-literal domain/name domain/port domains don don't done dontlognull doq dot dots
-double down down/year downgrade downgrade-adds-control-plane downgrade-target downgraded downgrading downinter download download-certs
-download-failed downloaded downloading downloads downtime downwardapi downwards dpkg dpkg-deb dpkg-query dpkgsetuphook dport dra dra-backed
-draconsumablecapacity dradevicecompatibilitygroups draft drain drain-timed-out drain_exec_sync_io_timeout drained drains
-draoptionalnodeoperations draprioritizedlist drift drill drill-cluster-unhealthy drill-during-change drill-not-confirmed
-drill-overloads-cluster drill-redundancy-lost drilled drills drive driver driver-provided driverinformer drivernodeid drivers drop drop-in
-dropin dropindirectory dropped dropping drops dry dry-run dryrun ds dsa dst dstpath dsw dswpodkey du dual dual-stack dualstack due dummy
-dump dunno dup duplicate duplicate-etcd-endpoint duplicate-field duplicate-machine-address duplicate-machine-name duplicate-role duplicated
-duration duration-invalid durationpart during dynamic dynamically dynamiccafromconfigmap dynamiccertificates dynamicclient dynamicresources
-dynamicservingcertificatecontroller each eachlistitem earlier earliest early early_data easy ebs ebtables ec ecdhe ecdsa ech echconfig
+challenge chan change changed changed-since-adoption changepolicy changes changing channel channel's channels channer chap char character
+characters chars charset charset_map charsets chart chart-source-unclear charts chdir check check-addr check-etcd check-not-observed
+check-port check-ssl checkbox checked checker checkers checkids checking checkinitialhashkv checkout checkpoint checkpoint/restore
+checkpointcontainer checkpointed checkpointing checkpointname checkpointpod checkpointpodrequest checkpointrestoreoptions checkpoints
+checkquorum checks checks-failed checksum checksums child child_wait_time children chmod choice choices choose choosing chose chosen chown
+chunk chunk_size chunked chunks cib cibadmin cidr cidrrangeallocator cidrs cilium cim cimdiff cimfs cims cinder cipher ciphers ciphersuite
+circular cis cisnode city claim claim's claimdeleted claimed claiming claimref claims claimvalidationcondition class classes classification
+classify clause cle clean cleaned cleaner cleaning cleanly cleans cleanup cleanup-node cleanupperiod clear clear-page clear-page-element
+cleared clearfreelist clearing clearpagecommand clearquota clearquotaondir clears cli client client's client-ca-file client-cert
+client-cert-data client-certificate client-certificate-data client-fin client-go client-hs client-key client-key-data clientauth clientcert
+clientcertfile clientcertificatekeyalgorithm clientconfig clientconn clienthello clientkeyexchange clientkeyfile clientmanager clientping
+clients clientsallowcarotation clientset clientsets clientstream clientstreams clienturl clobbering clock clock-far-off clocks clocks-differ
+cloexec clone clone_pidfd cloned clonefile close close-on-exec closed closehandle closeidleconnections closenotify closer closes closewrite
+closing cloud clouds cluster cluster's cluster-admin cluster-built-by-quorate cluster-changed-elsewhere cluster-differs-from-file
+cluster-domain cluster-file-missing cluster-in-two-places cluster-info cluster-leftovers cluster-locked cluster-locked-by-unknown
+cluster-name-taken cluster-not-built cluster-not-known-here cluster-not-observable cluster-not-observed cluster-only-observed cluster-scope
+cluster-scoped cluster-unhealthy cluster-version cluster_authentication_trust_controller cluster_member_attr_set cluster_name clustercidr
+clustercidrs clusterconfiguration clusterdns clusterdomain clusterid clusterip clusteriprange clusterips clusternetwork clusterplan
+clusterrole clusterroleaggregator clusterrolebinding clusterrolebindings clusterroles clusters clusterstate clustertrustbundle
+clustertrustbundleprojection clustertrustbundles cmap cmd cmp cn cname cni cni_hostport code code-gen codec codes coding cold collect
+collectible collecting collection collectionpath collections collector collects collectwithstability collision collisioncount colon colons
+color colours column columns combination combined come comes comma comma-delimited comma-separated command command-failed command-line
+command-timed-out command-timeout commandconfig commandcontext commander commands commas comment comments commit committed committing common
+commonname commonroot communicating communication compact compacted compaction compactionretention compactor compactrevision compacts
+comparable compare compare-and-swap compare-and-swaps comparebindmountandsymlinks compared comparedrevisions comparelistvaluesatindex
+comparer compares comparing comparison compat compatibility compatibility-version compatible compgen compilation compile compiled compiles
+compiling complaint complete completed completedindexes completely completes completesync completion complex compliant component
+component-failing component-flag-rejected component-rejects-setting component-switched-off componentglobalsregistry components compose
+composing composite composited compositepodgroup compositepodgroups compositepodgrouptemplate composition compress compressed compressible
+compression compressor compute computed computepodactions computer computer-slow computers computing concatenated concatenations concludes
+concrete concurrency concurrent concurrent-cron-job-syncs concurrent-daemonset-syncs concurrent-device-taint-eviction-syncs
+concurrent-ephemeralvolume-syncs concurrent-eviction-request-syncs concurrent-horizontal-pod-autoscaler-syncs
+concurrent-imperative-eviction-responder-syncs concurrent-job-syncs concurrent-node-lifecycle-syncs concurrent-node-status-updates
+concurrent-node-syncs concurrent-resourceclaim-syncs concurrent-service-endpoint-syncs concurrent-statefulset-syncs concurrently
+concurrentnodelifecyclesyncs concurrentworkers condition conditional conditionalauthorizername conditionally conditions
+conditionsawaredecision conditionsawaredecisions conf conf_copy confchange confchangecontext confidence config config-manager config-test
+config_nft_queue config_proc_events config_save_dir config_version configmap configmaps configmapsleases configs configsource configurable
+configuration configuration-taken-back configurations configure configure-cloud-routes configured configures configuring configurition
+configz confirm confirmation confirmed conflict conflicted conflicting conflicts conform confpath confstate confstates confugiration conn
+conncontext conncount connect connect-src connect_ip connect_timeout connect_timeout_ms connected connecting connection connection's
+connection-failed connectionrefused connections connectiontimeout connectivity connector connects connid connrate conns conntrack
+conntrack-max-per-core conntrack-min consecutive consensus conservatively consider considered considering consist consistency consistent
+consistentindex consistently console const constant constraining constraint constraints construct constructblockvolumespec constructed
+constructing constructor constructvolumespec consume consumearray consumed consumedcapacity consumeobject consumers consumes consuming
+consumptionpolicy contact contacted contacting contacts contain contained container container's container-level container-termination
+container_id containerconfig containerd containerd-folder containerd-folder-differs containerd-shim containerd_registries_mirrors
+containereventresponse containerfs containerid containerized containerlogmaxfiles containerlogmaxworkers containerlogmonitorinterval
+containermanager containermap containerpath containerport containerruntimeendpoint containers containers-running containers_to_restart
+containerspec containerstats containerstatus containing contains content content-encoding content-length content-type content_length
+contention contents contenttype context context's contextdialer contexts contiguous continuation continue continued continues continuing
+continuous continuously contradict control control-plane control-plane-join control-plane-not-started control-plane-prepare
+control-plane-stays-down control-plane-without-etcd control-planes controlcontext controlled controller controller's controller-manager
+controller-not-permitted controllerkind controllermanager controllerref controllerrevision controllerrevisions controllers controlplane
+controlplaneendpoint controlplaneloadbalancing controlplanes controls conversion conversionclient convert converted converter convertible
+converting coo cookie cookiejar cookies coordinatedleaderelection coordinates copied copies copy copy-page copy_file_range copybufpool
+copying copypagecommand copyquotedbuffer cordon cordoned cordons core coredns coredns-disruption-budget-missing coredns-name-servers-differ
+coredns-not-updated coredns-replicas-missing coredns-would-preempt coredump_filter corefile coreid cores corosync corosync-cfgtool
+corosync-keygen corosync-qdevice corosync-quorumtool correct corrected correction corrections correctly corresponding corrupt corrupted
+corruptedmount corruption cors cost costs could couldn't count counted counter counters counting countonly counts cover coverage
+covering-routes covers covert cp cp_enable cpg cpu cpu_time_us cpuaccounting cpucfsquotaperiod cpumanager cpus cpuset cpuweight cr crash
+crashed crashes crc crd crd-autoregister crdfinalizer crds create create/start/delete createcontainer created created_by createdat
+creatednotify createlistener createpodsandbox createprojectid creates createstrategy createtwowaymergepatch creatign creating
+creating/updating creation credential credentialproviderconfig credentialproviderresponse credentials credit credsrequirement
+credstatedenied credstatefailed credstatefresh credstatewait credstatewaitrefresh cri crio criteria criterion critical criu crl crl-file
+crlf crlfile crlsign crm_attribute crm_mon crm_node crm_resource cron cronjob cronjobcontroller crop cross-device cross-field cross-origin
+crossed crosssigned crt crt-list crud crypto crypto/tls crypto_cipher crypto_hash cryptoconfig cryptographically csi csidriver
+csidriverlister csidriverssynced csinode csinode's csinodelister csinodeupdater csipersistentvolumesource csistoragecapacity csivolumehealth
+csk/ksk csr csrs ct ctl ctr ctrl-alt-del ctrl-c ctts curdir curl current current-context currentcl currentcontext currentimages currentkey
+currently currentreadycondition currentshimversion currentversion curve curvepreferences curves custom customcpucfsquotaperiod
+customresourcedefinition customresourcedefinitions cut cuts cycle cycle-state cycles cyclestate cyclic d d-bus d_type daddr daemon
+daemon-reload daemons daemonset daemonsetinformer daemonsets daily damage damaged dangling dark dash dashboard dashed dashes data data-dir
+data/hash data/key database databasebytes databases databuffer datadir datadirectory datadog datafd datagram dataset date date-time
+date/time day days dayseconds db dbfile dbg dbsize dbuf dbus dd ddress deactivate deactivated deactivating deactivation dead deadline
+deadlock deadlocking deal deallocate deallocated deallocation deb debian debian-archive-keyring debian-keys-too-old debian-packages-failed
+debianservers debounce debug debugging decide decided decides decimal decision decksize declaration declarationpattern declarations
+declarative declaratively declare declared declareobjects declares declaring decltype decodable decode decoded decoder decoding
+decommissioned decomposed decompress decompression decorator decrease decreased decreasing decrement decremented decrementing decrypt
+decrypted decrypting decryption decrypts dedicated dedupdeltas deep deepcopy deepcopyobject deeply default default-disabled default-enabled
+default-path default-server default_backend default_size defaultcpuset defaulted defaultfeaturesupportchecker defaulting defaultmode
+defaultpaths defaultpodsysctls defaults defaulttransport defaultvolumetype defaultweights defer deferred deferredpodscheduling deferreturn
+deferring define defined defines defining definite definition definitions deflate defrag defragment defragmentation defragmented
+defragmenting degraded degree deinitialized deivce dejavu dek dek-info del delay delay_before_retry delay_loop delayed delaying delays
+delegated delegating delegation deletable delete deleteallcontent deleteallcontentforgroupversionresource deleteclaim deletecollection
+deletecontainer deleted deletedependents deletedfinalstateunknown deleteeachitem deletefinalstateunknown deletefunc deleteop deleteoptions
+deletepod deleter deleterange deletes deleteserviceaccounttoken deletestrategy deletevolume deletevolumeoperation deleting
+deletingdependents deletion deletions deletiontimestamp delimiters deliver delivered delivering delivers delta deltafifo deltas demand
+denial denied deniedexpiration denies denominator deny denying denyserviceexternalips depend dependant dependencies dependency
+dependencycheck dependent dependents depending depends deploying deployment deployment's deploymentrollback deployments deprecated
+deprecation deprecations depricated deps depth der dereference deregistered deregistering deregisterplugin deregistration derive derived
+desc descends descent describe describe_health describeconflict describes describewithstability description descriptor descriptors
+deserialization deserialize deserialized desired desired-state-of-world desired_state_of_world desirednumqueues desiredstateofworld despite
+dest destination destination_mask destinations destroy destroying detach detachdisk detached detaches detachfcdisk detachfiledevice
+detaching detachiscsidisk detail detailed details detect detect-local detect-local-mode detected detection detector detects determine
+determined determines determining dev developer developers device device's deviceclass deviceclasses devicemounter devicemountpath
+devicepath devicepaths devices devicesubrequest devicetaintrule devicetaintrules devicetype devmapper devnumglobal devnumpod df dh diag
+diagnostic diagram dial dialcontext dialed dialer dialing dialtls dialtlscontext did didn't die died diff diffdetail differ differed
+difference differences differencing different differing differs diffid diffids digest digest-mismatch digests digit digits dinf dir direct
+directions directive directives directly director directories directory dirent dirfs dirname dirs dirstat dirty disable
+disable-admission-plugins disable_apparmor disabled disabled_plugins disableforcedetachontimeout disables disabling disagree disallow
+disallowed disallowing disappeared disarm disarmed disarming disarms discard discarded discarding discards disconnect disconnected
+disconnecting disconnects discouraged discover discovered discovering discovery discovery's discovery-fallback discovery-proxy
+discoverycontroller discoverydb discoverymanager discoveryurl discriminated discriminator discriminators disjoint disk disk-full
+disk-nearly-full disks dispatch dispatched dispatcher dispatching display disproved disruptedpods disruption disruptionmode disruptions
+disruptiontarget disrupts dissected distance distances distinct distributed distribution distro diverges divide divisible dll dm dm-meta
+dm-verity dm_list_versions dm_verity dmi dmsetup dmverity dmverity_mode dnat dnf dnfpackages dns dns-over-quic dns_check dns_label
+dnsclusterfirst dnsconfig dnskey dnsname dnsnames dnspolicy dnsprogramminglatency dnssec dnsserver dnstap do do-resolve dobindsubpath doc
+docker docker-content-digest dockercfg docs doctor doctor-examined-nothing doctor-input-too-large doctor-path-unreadable document
+documentation documents doencode does doesn't doh_method doing domain domain-literal domain/name domain/port domains don don't done
+dontlog-normal dontlognull doq dot dots dotted double doubt down down/year down_timer_adverts downcheck downgrade
+downgrade-adds-control-plane downgrade-target downgraded downgrading downinter downlist download download-certs download-failed downloaded
+downloading downloads downstream downtime downwardapi downwards dpkg dpkg-deb dpkg-query dpkgsetuphook dport dra dra-backed
+draconsumablecapacity dradevicecompatibilitygroups draft drain drain-timed-out drain_exec_sync_io_timeout drained draining drains
+draoptionalnodeoperations draprioritizedlist drasharedconsumablecapacity drift drill drill-already-running drill-cluster-unhealthy
+drill-during-change drill-not-confirmed drill-not-permitted drill-overloads-cluster drill-redundancy-lost drilled drills drive driver
+driver-provided driverinformer drivernodeid driverregistrations drivers drop drop-in dropin dropindirectory dropped dropping drops dry
+dry-run dryrun ds dsa dst dstpath dsw dswpodkey du dual dual-stack dualstack due dummy dump dumped dumping dumps dunno dup duplicate
+duplicate-etcd-endpoint duplicate-field duplicate-machine-address duplicate-machine-name duplicate-role duplicated duration duration-invalid
+durationpart during dynamic dynamic-cookie dynamically dynamiccafromconfigmap dynamiccertificates dynamicclient dynamicresources
+dynamicservingcertificatecontroller each eachlistitem earlier earliest early early_data easy ebadf ebs ebtables ec ecdhe ecdsa ech echconfig
 echconfiglist echild echo echoed econnrefused edge edges edit edit-in-the-way edit-kept edit-set-aside edited editor editors edits effect
-effective effectiveversion efficient egress egress-selector-config-file egresslookup egressselection einval either ejecting elapsed elect
-elect-status elected elected-command-not-started electee election election-timeout elections elector element elements elif eligible elliptic
-else elsewhere email embedded emit emitdeltatypebookmark emits emptied emptiness empty empty-cluster-file emptydir ems emulated emulation
-emulationversion enable enable-admission-plugins enable_dual_stack_networks enable_fsverity enable_script_security enabled
-enabledevicemetadata enabledraw enablesystemloghandler enablesystemlogquery enabletlsstreaming enabling encapsulation enclayer enclosed
-enclosing encodable encode encoded encodedargv encoder encodewithallocator encoding encountered encrypt encryptchildren encrypted
-encrypted_client_hello encryptedclienthelloconfiglist encryptedclienthellokey encrypteddeksource encrypteddeksourcetype encryptedobject
-encrypting encryption encryption-change-unsafe encryption-keys-in-use encryption-keys-missing encryption-keys-outdated
-encryption-provider-config encryptionproviders encrypts end end_stream enddir ended ending endings endkey endpoint
-endpoint-depends-on-one-machine endpoint-entries-conflict endpoint-fixed-when-hosted endpoint-in-use endpoint-inside-cluster-subnet
-endpoint-is-machine-address endpoint-name-in-use endpoint-name-leads-elsewhere endpoint-name-removed endpoint-needs-address
-endpoint-port-taken endpoint-unreachable endpoint-without-api-server endpoint_url endpointinfo endpoints endpointsinfo
-endpointslastchangetriggertimeannotation endpointsleases endpointslice endpointslicemirroring endpointslices endpointsmanager endpointwidth
-ends enforce enforcements enforcenodeallocatable enforces enforcing engine enjoy enlarge enough enqueue enqueued enqueueing enqueuepod
-enqueuepodgroup enqueuing enrichedobj ensure ensureloadbalancer ensurelogfile ensurer ensuring enter entered entering entirely entities
-entity entitybackoffq entityerrorbackoffq entries entropy entry entryconfchange entrynormal entrypoint entrys ents enumnumber env envar
-envelope envfrom environment envvar envvars eof ep ephemeral ephemeral-storage epoch epoll epoll_wait epollconsole epoller eq equal
-equalities equality equals equivalent erase erofs erofs-layer erofsdiff err error errorcode errorcount errored errorf errors errorvalue
-errsymlink esac escalate escape escapes establish established establishingcontroller estimate estimatecallcost estimategracefultermination
-estimategracefulterminationforpods estimating estimation etag etc etcd etcd-alarm etcd-both-internal-and-external etcd-cannot-move
-etcd-data-corrupt etcd-data-differs etcd-data-foreign etcd-data-gone etcd-data-hidden etcd-data-lost etcd-data-newer etcd-data-not-examined
-etcd-disk etcd-disk-nearly-full etcd-disk-not-mounted etcd-disk-slow etcd-has-quorum etcd-is-external etcd-leader-not-moved
-etcd-majority-in-one-zone etcd-member-is-learner etcd-member-not-running etcd-members-differ etcd-members-stopped etcd-membership-unchanged
-etcd-nearly-full etcd-not-defragmented etcd-outcome-unknown etcd-partly-stacked etcd-quorum-at-risk etcd-quorum-missing etcd-quota-too-small
-etcd-request-refused etcd-server etcd-server-ssl etcd-snapshot-failed etcd-still-full etcd-version-not-possible etcd-without-agreed-leader
-etcd-would-be-older etcd/quorum etcd_unsupported_arch etcdclient etcdctl etcdctl_watch_key etcddata etcddigest etcddiskmarker etcdpath
-etcdserver etcdutl eval evaluate evaluateconditions evaluated evaluating evaluation evaluator evaluators even even-balancers
-even-etcd-members even-members-allowed event eventburst evented eventfd eventhandler eventrecordqps events eventually ever every everybody
-everything everywhere evict evicted evicting eviction evictionhard evictionrequest evictionrequestapi evictions evicts evidence exact
-exactly examine examined examines examples exceed exceeded exceeding exceeds except exception exceptions excerpt excess excessively exchange
-exchanges exclude excluded excludes excluding exclusion exclusive exclusively exclusivemaximum exclusiveminimum exclusiveminimum/maximum
-exec exec-id exec-probe execcredential execcredentials execincontainer execing execprovider execsync executable execute executed executing
-execution exempt exemptions exhausted exhausting exist existed existence existing existing/expected existingmaxkey exists exit exited
+effective effectiveversion efficient efi egid egress egress-selector-config-file egresslookup egressselection eh einval either ejecting
+elapse elapsed elapses elect elect-status elected elected-command-not-started electee election election-timeout elections elector element
+elements elif eligible elliptic else elsewhere email embedded emergency emit emitdeltatypebookmark emits emitted emptied emptiness empty
+empty-cluster-file emptydir ems emulated emulation emulationversion enable enable-admission-plugins enable/disable
+enable_dual_stack_networks enable_fsverity enable_push enable_script_security enabled enabledevicemetadata enabledraw enablesystemloghandler
+enablesystemlogquery enabletlsstreaming enabling encap encapsulation enclayer enclosed enclosing encodable encode encoded encodedargv
+encoder encodewithallocator encoding encountered encrypt encryptchildren encrypted encrypted_client_hello encryptedclienthelloconfiglist
+encryptedclienthellokey encrypteddeksource encrypteddeksourcetype encryptedobject encrypting encryption encryption-change-unsafe
+encryption-keys-in-use encryption-keys-missing encryption-keys-outdated encryption-provider-config encryptionproviders encrypts
+encryptsecrets end end_request end_stream enddir ended endfor ending endings endkey endpoint endpoint-depends-on-one-machine
+endpoint-entries-conflict endpoint-fixed-when-hosted endpoint-in-use endpoint-inside-cluster-subnet endpoint-is-machine-address
+endpoint-name-in-use endpoint-name-leads-elsewhere endpoint-name-removed endpoint-needs-address endpoint-port-taken endpoint-unreachable
+endpoint-without-api-server endpoint_url endpointinfo endpoints endpointsinfo endpointslastchangetriggertimeannotation endpointsleases
+endpointslice endpointslicemirroring endpointslices endpointsmanager endpointwidth ends enforce enforced enforcement enforcements
+enforcenodeallocatable enforcer enforces enforcing engine enjoy enlarge enough enqueue enqueued enqueueing enqueuepod enqueuepodgroup
+enqueuing enrichedobj ensure ensureloadbalancer ensurelogfile ensurer ensuring enter entered entering enters entirely entities entity
+entitybackoffq entityerrorbackoffq entries entropy entry entryconfchange entrynormal entrypoint entrys ents enumeration enumnumber env envar
+envelope envfrom environment envvar envvars eof ep ephemeral ephemeral-storage epoch epoll epoll_ctl epoll_ctl_add epoll_wait epollconsole
+epoller epollrdhup eq equal equalities equality equals equivalent erase erases erofs erofs-layer erofsdiff erorrfile err errno error
+errorcode errored errorf errorfile errors errorvalue errsymlink es esac escalate escape escapes establish established establishingcontroller
+estimate estimatecallcost estimategracefultermination estimategracefulterminationforpods estimating estimation etag etc etcd etcd-alarm
+etcd-both-internal-and-external etcd-cannot-move etcd-data-corrupt etcd-data-differs etcd-data-foreign etcd-data-gone etcd-data-hidden
+etcd-data-lost etcd-data-newer etcd-data-not-examined etcd-disk-nearly-full etcd-disk-not-mounted etcd-disk-slow etcd-has-quorum
+etcd-is-external etcd-leader-not-moved etcd-majority-in-one-zone etcd-member-is-learner etcd-member-not-running etcd-members-differ
+etcd-members-stopped etcd-membership-unchanged etcd-nearly-full etcd-not-defragmented etcd-outcome-unknown etcd-partly-stacked
+etcd-quorum-at-risk etcd-quorum-missing etcd-quota-too-small etcd-request-refused etcd-server etcd-server-ssl etcd-snapshot-failed
+etcd-still-full etcd-version-not-possible etcd-without-agreed-leader etcd-would-be-older etcd/quorum etcd_unsupported_arch etcdclient
+etcdctl etcdctl_watch_key etcddata etcddigest etcddiskmarker etcdpath etcdserver etcdutl ethernet euid ev_tracking_barrier eval evaluate
+evaluateconditions evaluated evaluates evaluating evaluation evaluator evaluators even even-balancers even-etcd-members even-members-allowed
+evenly event event/watcher eventburst evented eventedpleg eventfd eventhandler eventrecordqps events eventually ever every everybody
+everything everywhere evict evicted evicting eviction evictionhard evictionrequest evictionrequestapi evictionrequesttargetindexvalue
+evictions evictiontargetindexvalue evicts evidence evidently exact exactly examine examined examines examples exceed exceeded exceeding
+exceeds except exception exceptions excerpt excess excessively exchange exchanges exclude excluded excludes excluding exclusion exclusive
+exclusively exclusivemaximum exclusiveminimum exclusiveminimum/maximum exec exec-fd exec-id exec-ing exec-probe exec-runtime exec_fd
+execcredential execcredentials execincontainer execing execprovider execsync executable execute executed executing execution executive
+exempt exemptions exhausted exhausting exist existed existence existing existing/expected existingmaxkey exists exit exit-force exited
 exitedonitsown exiterrorwrapper exiting exitoninitialeventsendbookmark exits expand expandable expandcontroller expanded expander expanding
-expands expandvolume expansion expect expectations expected expecting expects expensive experiment experimental experiments expiration
-expirationtimestamp expire expired expires explain explains explicit explicitly explicitly-stopped exponent exponential
-exponentialbackoffonerror export exported exporter exporters exportkeyingmaterial expose expose-fd exposed exposes exposing exposure express
-expression extend extended extended_master_secret extendedresourceclaimstatus extender extender's extenders extension extensions external
-external-attacher external-balancer-unreachable external-etcd-alarm external-etcd-credentials-unreadable external-etcd-too-old
-external-etcd-unreachable external-etcd-without-quorum external-ips-frozen external-jwt-signer externaladdress externaler externalip
-externalips externally externalserviceaccounttokensigner externaltrafficpolicy extkeyusage extra extraargs extraconfig extract extracted
-extractfromownerreference extracting extractinto extraction extractors extraextension extramanifests extramappingcondition extraneous
-extravolumes f fact factory facts fail fail_timeout failed failedindexes failing failon failover failovers failpoint fails failure
-failurepolicy failures fairness fake fakedir fakefile fall fallback falling fallocate falls fallthrough false families family far fast
-fast-failover-not-possible fast-failover-not-running fast-forwarded fast-forwarding faster fastest fastinter fatal fault
-fault-injection-failed fault-needs-lab fault-not-reverted fault-preparation-failed faults faulty fc fcgi fd fd/socket fdatasync fdb fdlimit
-fds fdusage feasibility feasible feature feature-gate featuregate featuregates features fence fence-not-released fenced
-fenced-machine-not-back fenced-machine-runs fencing fetch fetched fetcher fetching few fewer fewest fi fibrechannel field
-field-cannot-change field-of-other-service-type fieldmanager fieldpath fieldref fields fieldselector fieldselectors fieldset fieldstype fifo
-fifo-dir fifos fifth fifty figures file file's file-access-failed file-does-not-fit-network file-edited-meanwhile file-exists filediscovery
-fileinfo filekey filekeyref filename filenames files filesize filesystem filesystems fileutil fill filled filling fills filter filtered
-filtering filters fin final finalize finalized finalizer finalizerdeletingdependents finalizers find find_vrrp_sender finder
-findexpandablepluginbyspec findglobalmappathfrompod findglobalmappathuuidfrompod finding findings findmnt findnodesthatpassfilters
-findpluginbyspec finds fine fingerprint finish finished finishes finishing finishrequest finite fips fire fired firedtime firewall
-firewall-cmd firewalld firewalld-blocks-cluster firewalld-ports-stay-closed firing first first-last firstexcess fish fit fits five fix fixed
-fixes fixing fixture fixtures flag flag-rejected flagging flagnotexisterrormessagetype flags flags-based flagset flagz flannel flate
-flattened fleet flex flexvolume flight flipped float floating flock flocked floor flow flow-distinguisher flowschema flush flushed flushing
-folder folder/member folders follow followed follower followers following follows font for forbid forbidden force force-deleted
-force-new-cluster force-unsafe-io force_color forced forcefully forcibly forcing foreground forever forget forgetting forgot forgotten fork
-forks form form-action format formatbytes formats formatted formatting former former-authority-in-use former-timing-profile forms formulas
-forward forwarded forwarder forwarding forwards found founds four fourth fqdn fraction fragment frame frame-ancestors framer framework
-frameworkimpl framing free freed freelist freepages freepagescount frees freezer freezing frequency fresh from from_hex fromms
-fromunstructured front front-proxy frontend frozen fs fsck fsfreeze fsgroup fsid fsinfo fsmount fsnotify fsopen fspullrecordsaccessor
-fsstats fstat fstype fsverity fswatcher fsync fulfill fulfilled full fulllanesize fullpath fully func function functionality functions
-funlock further fuse future fuzzing ga gain gang gangscheduling gap garbage garp_group garp_master_delay gate gated gates gateway gather
-gatherallocatedstate gathered gauge gave gb gc gc'ing gce gclistresourceversion gcp general generalizedtime generalpredicates generate
-generated generatename generatepodsandboxconfig generating generation generations generator generic genericpleg genericworkload get
-getaction getaddressanddialer getallocatedpods getauthorizerattributes getbindvolumetoclaim getboottime getbykey getcert getcertificate
-getconfigforclient getconfigmap getconntrackmax getcontainerevents getcpuinfo getcpuvariant getcpuvariantfromarch getdefaultclass
-getdevicebindmountrefs getdevicemajorminor getdevicemountpath getent getfullcontainername getinfo getlogicalprocessorinformationex
-getloopdevice getmountrefs getnodelabels getnumaavailablememorynodeex getopenapitypeformat getosinfo getpeerresources getpod
-getpodcontainerstatuses getpodnodeallocatableresourcefootprint getpodtopologyhints getpreferredallocation getquantity getrootkeyforgroup
-gets getsecret getserviceaccounttoken getstorageaccountname getstream getsubids getter getting gettoken gettopologyhints
-getuniquevolumenamefromspec getusages getvolumename getwarningsforcidr getwarningsforip gib gid gid/uid gids git git-repo give given gives
-giving glibc glob global global_defs globaldefault globalmappath globalmappathuuid globalpdpath globals glog glyphs gnu go go-missing
-go-too-old goarch goattach goaway goes going golang gone good gorestful goroutine gossipport got gotten gpu gr grace graceful
-gracefuldeletequeue gracefully gracefulnodeshutdown gracefulnodeshutdownbasedonpodpriority graceperiod grafana grafana_dashboard
-grafanadashboard grant granted granted/updated grantpt grantvmgroupaccess graph graphbuilder great greater greather greeting grep group
-group's group-version group-version-resource group/kind group/version group/version/kind group/version/resource group_left groupid groupname
-groups groupversion groupversionkind groupversionkinds growing grows grpc grpc-gateway grub_cmdline_linux gt guaranteed guaranteedupdate
-guard guarding guess guests guide guides gv gvk gvks gvr gvs gzip h had hairpin hairpinmode half half-close half-closed-local halted halves
-hand hand-over handed handle handled handlepodsyncs handler handleroptions handlers handles handletransientacquire handletransientrelease
-handling handoff hands handshake handshaker handshakes handsize hanging hangs happen haproxy haproxy-keepalived hard hard-stop-after
-hardcapping hardened hardening hardlink hardware harm harmless harmlessnames has has_address has_log hasdedicatedimagefs hash hash's hashed
-hashes hashfamily hashing hashkv hashsize hasn't hasnode hasquotas hassynced haterm have haven't hdr head header header-only headers
-headless heal health health-checks-need-anonymous health_check healthcheck healthchecker healthchecknodeport healthcheckregistry healthinfo
-healthy healthydevices healthz healthzbindaddress healthzport heap hear heartbeat heartbeat-interval heartbeats heartbeatstate height held
-helloretryrequest helm helm-failed helm-missing helmreleases help helper helpers helpful here here-documents hex hexadecimal hidden hide
-hides hiding hierarchy high highavailability higher higher-versioned highest highlighted highly highthresholdpercent hijack hijacked
-hijacking hint hints histogram history hit hmac hns hold holder holderidentity holders holding holds hollow hollow-kubelet hollowkubelet
-honor honours hook hooks horizontal host host's host-clock-wrong host-cluster-file-invalid host-cluster-is-hosted host-cluster-keys-missing
-host-cluster-lab-missing host-cluster-not-highly-available host-cluster-unreachable host-cluster-unsuitable host-disk-slow
-host-has-another-name host-key-changed host-key-unknown host-key-unknown-behind-jump host-lacks-programs host-lock-failed host-lock-lost
-host-memory-small host-memory-strict host-name-not-resolved host-not-inspected host-not-surveyed host-package-missing host-port
-host-port-blocked host-reboots-itself host-swap-on host/path host_path hostcidr hosted hosted-address-not-assigned
-hosted-api-server-unreachable hosted-disruption-budget-missing hosted-endpoint-taken hosted-files-with-version hosted-namespace-terminating
-hosted-objects-left hosted-pods-not-replaced hosted-replicas-missing hosted-service-refused hosted-service-taken hostip hostname
-hostname-override hostnameoverride hostnetwork hostorfile hostpath hostport hostprocess hosts hosts-have-hosted-clusters hosts-not-left
-hosts-not-ready hot hour hourms hours housekeeping how however hpa hpack html http http-check http-keep-alive http-probe http-request
-http_proxy httpchk httperror httpget httpreadseeker httprequest https https_proxy httpstream httptest hub huge hugepage hugepages
-hugepagesizes hugetlb humanizeduration humanizepercentage hunk hybrid hypervisor hyphens i i/o icon id id's id-token id_token id_tokens
-identical identifier identifiers identifies identify identity identityleaselabelselector idle idmap idmapped ids idtype idx idx-pluginname
-if iface ifnotpresent ignorable ignore ignored ignorehint ignores ignorestorereaderrorwithclusterbreakingpotential ignoring ill-formed
-illegal illegally image image-archive-invalid image-for-other-processor image-in-use image-name-ambiguous image-needs-debian
-image-not-loaded image-not-pulled image-of-system image-source-unknown image-store-damaged image-without-name image_pull_progress_timeout
-imagecreate imagedelete imagefs imagefsinfo imagegchighthresholdpercent imagegclowthresholdpercent imagemaximumgcage imageminimumgcage
-imagepullcredentialsverificationpolicy imagepulledrecord imagepulledrecords imagepullintent imagepullintents imagepullpolicy imagerecords
-imagerepository images images-differ-on-machine imagestatus imageupdate imagining imds img-src immediate immediately immutable immutable_fl
-impact impersonating impersonation implausibly implement implementation implemented implements implies import important imported imports
-impossible impractically improperly in in-cluster in-flight in-memory in-place in-process in-tree in_folder in_namespace in_use inaccessible
-inaccurate inactive inaddr_any inappropriate inception include included includes includesubdomains including inclusive incluster
-inclusterconfig incoming incomparable incompatibility incompatible incomplete incompletepodgrouppods inconceivable inconclusive
-inconsistency inconsistent incorrect incorrectly increase increased increasing increment incremental indent indentation indents independent
-index index-based indexdir indexer indexerfunc indexes indexkeys indexname indicate indicated indicating indices individual ineffective
-inefficient inet infeasible infer inferred infinity inflight inflights info infobuffersize information informational informer informer's
-informer-based informer/reflector informers infos ingest ingress ingressclasses ingressip inhibit inhibit_on_failure inhibitdelaymaxsec
-inhibitdelaymaxusec inhibitlock inhibitor inhibitpolicymapping init initconfiguration initcoverage initevents initial initial-cluster
-initialeventsendbookmark initialised initialization initialize initializeclaimsize initialized initializer initializewrite initializing
-initially initiated initiating initparams inject injecting injection injects inline inlined inlinemanifests inner innervolumespecname
-innerwidth inode inode/device inodes inorderinformers inotify input input/output inputs insecure insecure-skip-tls-verify insecurely
-insecureskipverify insert inserting inserts inside inspect inspected inspecting inspection inspects inst install installation installed
-installing installs instance instances instancetype instantiate instantly instead instruction instrumentation insufficient int intact
-integer integers integration integrity intended intent intentcounters intentionally intents inter inter-process interactive interactivemode
-interceptor interested interface interface's interface_up_down_delays interfaceaddrs interfacename interfaces intermediate internal
-internalip internally internalservererror internaltraffic internet interpodaffinity interpodaffinityargs interpret interpretable
-interpreting interrupt interrupted interrupting interruption interruptions interrupts interval intervals into intorstring intree intrinsic
-introduced introducing introspect introspection intruder invalid invalid-address invalid-address-range invalid-bundle-archive
-invalid-dns-domain invalid-endpoint-name invalid-etcd-endpoint invalid-etcd-prefix invalid-firewall-port invalid-flag-file invalid-name
-invalid-node-setting invalid-port-range invalid-proxy invalid-registry invalid-subnet invalid-usage invalid-yaml invalidated invalidating
-invalidation invariant inverse-rules investigate investigation invisible invocation invocations invoke invoked invoker invoking io ioctl
-ioutil ip ip-literal ip_pref ip_vs ipaddress ipaddresspool ipallocator ipallocator-repair-controller ipam ipc ipconfiguration
-ipconfigurations ipfamiles ipfamilies ipfamily ipnet ipportvar ips ipset iptables iptables-legacy iptables-nft iptables-restore
-iptables-save iptablesdropbit iptablesmasqueradebit ipvar ipvs iqn irregular irrelevant is is-active is-enabled is-system-running is_changed
-is_declared_mount is_enabled is_managed is_mounted is_suspect isblocked ischeckedelsewhere iscomplete iscontroller iscsi iscsiadm
-iscsiinterface isgnu islearner islikelynotmountpoint ismnt isn't isnodeshuttingdownnow isnotmountpoint iso isolated
-isschedulableafterassignedpoddeleted isschedulableafterclaimchange isschedulableaftercsinodeupdated isschedulableafterpersistentvolumechange
-isschedulableafterpersistentvolumeclaimchange isschedulableafterpvcadded isschedulableafterstorageclassadded
-isschedulableaftertargetpodupdate isschedulableaftervolumeattachmentdeleted isset isshellsafe issue issued issuer issueruniqueid issues
-issuing istcp istime isunset isvalidcidrforlegacyfield isvalidipforlegacyfield isvolumereleased it it's item item's items iter iteration
-iterations iterator its itself iv jitter job job's jobs join joined joining joins joint journal journalctl journals jq json
-jsonfallbackencoder jsonpatch jsonpatchtype jsonpath jsonrpc jsontext judge judgement jump jumps junit just jwk jwks jwksuri jws jwt k kb
-kdf keep keep-alive keep_sessions_s keepalive keepalived keeping keeps kem kept kept-programs-outdated kernel kernel-limit-too-low
-kernel-module-missing kernel-too-old kernel-without-queue kernel/keys/root_maxbytes kernel/keys/root_maxkeys kernel/panic
-kernel/panic_on_oops kernels key key-only key-value key/cert key/certificate key_share keyctl keyed keyfile keyfunc keyid
-keyidhashlasttimestampsecondsmetriclabels keyidhashstatuslasttimestampsecondsmetriclabels keyidhashtotalmetriclabels keyindex keypair
-keypath keyring keyrootfunc keys keys-changed-during-backup keys-during-change keys-not-written keyset keysfunc keytype keyword keywords kib
-kid kill killall killallchildren killcontainer killed killing killpod kind klog kms kmsg kmutex knet know known known_hosts knownobjects
-knows kube kube-aggregator kube-apiserver kube-apiserver-serving kube-controller-manager kube-dns kube-firewall kube-iptables-hint
-kube-network-policies kube-prometheus kube-proxy kube-proxy-not-running kube-public kube-scheduler kube-services kube-system
-kube-system/coredns kube-system/kube-proxy kube-system/metrics-server kube-system/quorate-metrics kube-vip kube_apiserver_port
-kube_control_plane kube_coverage_flush_interval kube_encrypt_secret_data kube_feature_gates kube_kubeadm_apiserver_extra_args kube_network
-kube_network_plugin kube_node kube_oidc_url kube_pods_subnet kube_proxy_mode kube_proxy_remove kube_service_addresses kube_version
-kube_vip_address kube_vip_enabled kubeadm kubeadm-config kubeadm-failed kubeadmconfig kubeapiburst kubeapiqps kubeclient kubeconfig
-kubeconfig-not-usable kubeconfigdir kubeconfigs kubeconfigspec kubectl kubectl-missing kubelet kubelet's kubelet-config kubelet-finalize
-kubelet-flag-unknown kubelet-start kubelet_custom_flags kubelet_extra_args kubelet_max_pods kubelet_process kubelet_working_pods
-kubeletconfig kubeletconfigflag kubeletconfiguration kubeletcrashloopbackoffmax kubeletensuresecretpulledimages kubeletextraargs
-kubeletinusernamespace kubelets kubelets-too-old kubeletseparatediskgc kubeletversion kubeletvolumehost kubeletvolumepluginmgr kubemark
-kubeprism kubeproxyconfiguration kubereserved kubereservedcgroup kubernetes kubernetes-managed kubernetes-programs-differ
-kubernetes-programs-unavailable kubernetes-programs-unusable kubernetes-service-differs kubernetes_audit kubernetes_exec_info
-kubernetes_service_host kubernetes_service_port kubernetesapiapprovalpolicyconformantconditioncontroller kubernetesversion
-kubeschedulerconfiguration kubevip kustomize kv kvm kvordering kvprefix kvstore l lab lab-cannot-pull lab-gateway-taken
-lab-has-hosted-clusters lab-has-one-subnet lab-not-removed lab-not-running lab-subnet-in-use label labeled labelled labels labelselector
-labelservicename labs lack lacks lame lameduck lane languages large large-packets-lost larger largest last last-applied
-last-replica-without-place last-used last_folder last_mount lasted lastest lastindex lasting lasts lastterm lastused late latency later
-latest launch layer layer_content_caches layers layout lazy-unmount lazy-unmounting lb lbs lc lchown lcow-layer lcow-layers le lead leader
-leader's leaderelection leaders leadership leading leading/trailing leads leaf leafpageelement leafs leakage leaked learner learners
+expands expandvolume expansion expect expectations expected expected_votes expecting expects expensive experiment experimental
+experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist experiments expiration expirationtimestamp expire expired
+expires explain explains explicit explicitly explicitly-stopped exponent exponential exponentialbackoffonerror export exported exporter
+exporters exportkeyingmaterial exports expose expose-fd exposed exposes exposing exposure expr express expression extend extended
+extended_master_secret extendedresourceclaimstatus extender extender's extenders extension extension-release extensions external
+external-attacher external-balancer-unreachable external-check external-etcd-alarm external-etcd-credentials-unreadable
+external-etcd-too-old external-etcd-unreachable external-etcd-without-quorum external-ips-frozen external-jwt-signer externaladdress
+externaler externalip externalips externally externalserviceaccounttokensigner externaltrafficpolicy extkeyusage extra extraargs extraconfig
+extract extracted extractfromownerreference extracting extractinto extraction extractors extracts extraextension extramanifests
+extramappingcondition extraneous extranodeallocatableresources extravolumes f facility fact factory facts fail fail_timeout failed
+failedindexes failfunc failing failon failover failovers failpoint fails failure failurepolicy failures fairness fake fakedir fakefile fall
+fallback falling fallocate falls fallthrough false families family far fast fast-failover-not-possible fast-failover-not-running
+fast-failover-rejected fast-forwarded fast-forwarding fastcgi fastcgi_buffer_size fastcgi_buffers fastcgi_busy_buffers_size fastcgi_cache
+faster fastest fastinter fatal fault fault-injection-failed fault-needs-lab fault-not-reverted fault-preparation-failed faults faulty fc
+fcgi fcgi-app fconn fd fd-store-fd fd/socket fd_cloexec fd_in fd_out fdatasync fdb fdlimit fdopen fds fdset fdusage feasibility feasible
+feature feature-gate featuregate featuregates features feedback feff fence fence-not-released fenced fenced-machine-not-back
+fenced-machine-runs fencing fetch fetched fetcher fetching few fewer fewest ffs fi fibrechannel field field-cannot-change
+field-of-other-service-type fieldmanager fieldpath fieldref fields fieldselector fieldselectors fieldset fieldstype fifo fifo-dir fifos
+fifth fifty figures file file's file-access-failed file-describes-lab file-does-not-fit-network file-edited-meanwhile file-exists
+file/directory file_check file_digest filecount filediscovery fileinfo filekey filekeyref filename filenames fileno files filesize
+filesystem filesystems fileutil fill filled filling fills filter filtered filtering filters fin final finalize finalized finalizer
+finalizerdeletingdependents finalizers find find_vrrp_sender findconflictbyterm findexpandablepluginbyspec findglobalmappathfrompod
+findglobalmappathuuidfrompod finding findings findmnt findnodesthatpassfilters findpluginbyspec findrootgroup finds fine fingerprint finish
+finished finishes finishing finishrequest finite fionbio fips fire fired firedtime firewall firewall-cmd firewalld firewalld-blocks-cluster
+firewalld-ports-stay-closed firewalling firing first first-last firstexcess fish fit fits five fix fixed fixes fixing fixture fixtures flag
+flag-rejected flagging flagnotexisterrormessagetype flagreader flags flags-based flagset flagz flannel flate flattened fleet flex flexvolume
+flight flipped float floating flock flocked floor flow flow-controlled flow-distinguisher flowschema flt-ot flush flushed flushing flv
+folder folder/member folders follow followed follower followers following follows font footprint for forbid forbidden forbids force
+force-deleted force-new-cluster force-unsafe-io force_color forced forcefully forcibly forcing foreground foreign forever forget forgetting
+forgot forgotten fork forked forks form form-action format formatbytes formats formatted formatting former former-authority-in-use
+former-timing-profile forms formulas forward forwarded forwarder forwarding forwards found found/accessible founds four fourth fqdn fraction
+fragment fragmented frame frame-ancestors framer frames framework frameworkimpl framing free freed freeing freelist freepages freepagescount
+frees freeze freezer freezing frequency fresh from from_hex fromms fromunstructured front front-proxy frontend frontend/backend frontends
+frozen frqp fs fsck fsfreeze fsgroup fsid fsinfo fsm fsmount fsnotify fsopen fspullrecordsaccessor fsstats fstat fstrm fstype fsverity
+fswatcher fsync ftyp fulfill fulfilled full fulllanesize fullpath fully func function functional functionality functions funlock further
+fuse future fuzzing fw_cfg fwmark ga gain gained gang gang-scheduled gangscheduling gap garbage garp garp_group garp_interval
+garp_master_delay garp_master_refresh_repeat garp_master_repeat garps gate gated gates gateway gather gatherallocatedstate gathered gauge
+gave gb gc gc'ing gce gclistresourceversion gcp general generalizedtime generally generalpredicates generate generated generatename
+generatepodsandboxconfig generating generation generations generator generic genericpleg genericworkload geo get get_values
+get_values_result getaction getaddressanddialer getallocatedpods getauthorizerattributes getbindvolumetoclaim getboottime getbykey getcert
+getcertificate getconfigforclient getconfigmap getconntrackmax getcontainerevents getcpuinfo getcpuvariant getcpuvariantfromarch
+getdefaultclass getdevicebindmountrefs getdevicemajorminor getdevicemountpath getent getfullcontainername getinfo
+getlogicalprocessorinformationex getloopdevice getmountrefs getnodelabels getnumaavailablememorynodeex getopenapitypeformat getosinfo
+getpeerresources getpod getpodcontainerstatuses getpodnodeallocatableresourcefootprint getpodtopologyhints getpreferredallocation
+getquantity getrootkeyforgroup gets getsecret getserviceaccounttoken getstorageaccountname getstream getsubids getter getting gettoken
+gettopologyhints getuniquevolumenamefromspec getusages getvolumename getwarningsforcidr getwarningsforip gib gid gid/uid gids git git-repo
+give given gives giving glibc glob global global_defs globaldefault globalmappath globalmappathuuid globalpdpath globals glog glyphs gmt gna
+gna_interval gnu go go-missing go-too-old goarch goattach goaway goes going golang gomaxprocs gone good gorestful goroutine gossipport got
+gotemplates goto gotten gpc gpt gpu gr grace graceful gracefuldeletequeue gracefully gracefulnodeshutdown
+gracefulnodeshutdownbasedonpodpriority graceperiod grafana grafana_dashboard grafanadashboard grant grant/revoke granted granted/updated
+grantpt grantvmgroupaccess granularity graph graphbuilder gratuitous great greater greather greeting grep group group's group-version
+group-version-resource group/kind group/version group/version/kind group/version/resource group_left groupid groupname groups groupversion
+groupversionkind groupversionkinds growing grows grpc grpc-gateway grub_cmdline_linux gt guaranteed guaranteedupdate guarantees guard
+guarding gue guess guests guide guides gunzip gv gvk gvks gvr gvs gzip h ha_suspend had hairpin hairpinmode half half-close half-closed
+half-closed-local halted halves hand hand-over handed handing handle handled handlepodsyncs handler handleroptions handlers handles
+handletransientacquire handletransientrelease handling handoff hands handshake handshaker handshakes handshaking handsize hanging hangs
+happen happened happeningon haproxy haproxy-keepalived hard hard-errors hard-stop hard-stop-after hardcapping hardened hardening hardlink
+hardware harm harmless has has_address has_log hasdedicatedimagefs hash hash's hashed hashes hashfamily hashing hashkv hashmap hashsize
+hasn't hasnode hasquotas hassynced hasweight haterm have haven't having hdlr hdr head header header-only headers headless heal health
+health-check health-checks-need-anonymous health_check healthcheck healthchecker healthchecknodeport healthcheckregistry healthinfo healthy
+healthydevices healthz healthzbindaddress healthzport heap hear heartbeat heartbeat-interval heartbeat_failures_allowed heartbeat_timeout
+heartbeats heartbeatstate height held helloretryrequest helm helm-failed helm-missing helmreleases helo help helper helpers helpful hence
+here here-documents hex hexadecimal hidden hiddencount hide hides hiding hierarchy high highavailability higher higher-versioned
+higher_prio_send_advert highest highlighted highly highthresholdpercent hijack hijacked hijacking hint hints histogram history hit hmac hns
+hold holder holderidentity holders holding holds hole hollow hollow-kubelet hollowkubelet home honor honours hook hooks hoplimit horizontal
+host host's host-clock-wrong host-cluster-file-invalid host-cluster-is-hosted host-cluster-keys-missing host-cluster-lab-missing
+host-cluster-not-highly-available host-cluster-unreachable host-cluster-unsuitable host-disk-slow host-has-another-name host-key-changed
+host-key-unknown host-key-unknown-behind-jump host-lacks-programs host-lock-failed host-lock-lost host-memory-small host-memory-strict
+host-name-not-resolved host-not-inspected host-not-surveyed host-package-missing host-port host-port-blocked host-reboots-itself
+host-swap-on host/path host_path hostcgroupnamespace hostcidr hosted hosted-address-not-assigned hosted-api-server-unreachable
+hosted-disruption-budget-missing hosted-endpoint-taken hosted-files-with-version hosted-namespace-terminating hosted-objects-left
+hosted-pods-not-replaced hosted-replicas-missing hosted-service-refused hosted-service-taken hostip hostname hostname-override
+hostnameoverride hostnetwork hostorfile hostpath hostport hostprocess hosts hosts-have-hosted-clusters hosts-not-left hosts-not-ready hot
+hour hourms hours housekeeping how however hpa hpack hrem html http http-check http-errors http-keep-alive http-probe http-request
+http-response http/ssl_get http_check http_get http_protocol http_proxy httpchk httpclient httperror httpget httplog httpproxy
+httpreadseeker httprequest https https_proxy httpstream httptest htx hub huge hugepage hugepages hugepagesizes hugetlb humanizeduration
+humanizepercentage hunk hw hybrid hypervisor hyphens hysteresis i i/f i/o ibuf icmap icmp icon id id's id-token id_token id_tokens ident
+identical identifier identifiers identifies identify identity identityleaselabelselector idle idle_tx idmap idmapped ids idtype idx
+idx-pluginname if if_name iface ifindex ifnotpresent ignorable ignore ignored ignorehint ignores
+ignorestorereaderrorwithclusterbreakingpotential ignoring ila ill-formed illegal illegally ima image image-archive-invalid
+image-for-other-processor image-in-use image-name-ambiguous image-needs-debian image-not-loaded image-not-pulled image-of-system
+image-source-unknown image-store-damaged image-without-name image_pull_progress_timeout imagecreate imagedelete imagefs imagefsinfo
+imagegchighthresholdpercent imagegclowthresholdpercent imagemaximumgcage imageminimumgcage imagepullcredentialsverificationpolicy
+imagepulledrecord imagepulledrecords imagepullintent imagepullintents imagepullpolicy imagerecords imagerepository images
+images-differ-on-machine imagestatus imageupdate imagining imds img-src immediate immediately immutable immutable_fl impact impersonating
+impersonation implausibly implement implementation implemented implements implicit implies import important imported importing imports
+imposed impossible impractically improperly in in-cluster in-flight in-memory in-place in-process in-tree in_folder in_namespace in_use
+inaccessible inaccurate inactive inaddr_any iname inappropriate inception include include_check included includes includesubdomains
+including inclusive incluster inclusterconfig incoming incomparable incompatibility incompatible incomplete incompletepodgrouppods
+inconceivable inconclusive inconsistency inconsistent incorrect incorrectly increase increased increasing increment incremental indent
+indentation indents independent index index-based indexdir indexed indexer indexerfunc indexes indexing indexkeys indexname indicate
+indicated indicates indicating indices individual inefficient inet infeasible infer inferred infinity inflate inflight inflights info
+infobuffersize information informational informer informer's informer-based informer/reflector informers infos ingest ingress ingressclasses
+ingressip inherit inherited inhibit inhibit_on_failure inhibitdelaymaxsec inhibitdelaymaxusec inhibitlock inhibitor inhibitpolicymapping
+init init-addr initconfiguration initcoverage initcwnd initevents initial initial-cluster initialeventsendbookmark initialise initialised
+initialization initialize initializeclaimsize initialized initializer initializewrite initializing initially initiated initiating initparams
+initrwnd inject injecting injection injects inline inlined inlinemanifests inner innerquotes innervolumespecname innerwidth inode
+inode/device inodes inorderinformers inotify inplacepodverticalscaling inplacepodverticalscalingexclusivecpus input input/output inputs ins
+insecure insecure-skip-tls-verify insecurely insecureskipverify insert inserting inserts inside inspect inspect-delay inspected inspecting
+inspection inspects inst install installation installed installer installing installs instance instances instancetype instantiate instantly
+instead instruction instructions instrumentation insufficient int int_max intact integer integers integration integrity intended intent
+intentcounters intentionally intents inter inter-process interactive interactivemode interceptor interested interface interface's
+interface_up_down_delays interfaceaddrs interfacename interfaces intermediate internal internalip internally internalservererror
+internaltraffic internet interpodaffinity interpodaffinityargs interpret interpretable interpreting interrupt interrupted interrupting
+interruption interruptions interrupts interval intervals into intorstring intree intrinsic introduced introducing introspect introspection
+intruder intv inuse invalid invalid-address invalid-address-range invalid-bundle-archive invalid-dns-domain invalid-endpoint-name
+invalid-etcd-endpoint invalid-etcd-prefix invalid-firewall-port invalid-flag-file invalid-name invalid-node-setting invalid-port-range
+invalid-proxy invalid-registry invalid-subnet invalid-usage invalid-yaml invalidated invalidating invalidation invariant inventories
+inventory inverse-rules investigate investigation invisible invocation invocations invoke invoked invoker invoking involves io ioctl ioutil
+iovec ip ip-literal ip_pktinfo ip_pref ip_recverr ip_transparent ip_vs ipaddress ipaddresspool ipallocator ipallocator-repair-controller
+ipam ipc ipconfiguration ipconfigurations ipfamiles ipfamilies ipfamily ipnet ipportvar ips ipsec ipsec-ah ipset iptables iptables-legacy
+iptables-nft iptables-restore iptables-save iptablesdropbit iptablesmasqueradebit ipvar ipvlan ipvs iqn irregular irrelevant is is-active
+is-enabled is-system-running is_changed is_declared_mount is_enabled is_managed is_mounted is_suspect is_up isassumed isblocked
+ischeckedelsewhere iscompiled iscomplete iscontroller iscsi iscsiadm iscsiinterface isdefault isgnu islearner islikelynotmountpoint ismnt
+isn't isnodelocal isnodeshuttingdownnow isnotmountpoint iso isolate isolated isschedulableafterassignedpoddeleted
+isschedulableafterclaimchange isschedulableaftercsinodeupdated isschedulableafternodedeclaredfeatureschange
+isschedulableafterpersistentvolumechange isschedulableafterpersistentvolumeclaimchange isschedulableafterpoddeleted
+isschedulableafterpvcadded isschedulableafterstorageclassadded isschedulableaftertargetpodupdate isschedulableaftervolumeattachmentdeleted
+isset isshellsafe issue issued issuer issuers-chain issueruniqueid issues issuing istcp istime isunset isvalidcidrforlegacyfield
+isvalidipforlegacyfield isvolumereleased it it's item item's items iter iterable iteration iterations iterator its itself iv j jan jit
+jitter job job's job-outcome-unknown job_type jobs join joined joining joins joint journal journalctl journals jq json jsonfallbackencoder
+jsonpatch jsonpatchtype jsonpath jsonrpc jsontext judge judgement jump jumps junit just jwk jwks jwksuri jws jwt k kb kdf keep keep-alive
+keep_sessions_s keepalive keepalived keeping keeps kem kept kept-programs-outdated kernel kernel-limit-too-low kernel-module-missing
+kernel-too-old kernel-without-queue kernel/keys/root_maxbytes kernel/keys/root_maxkeys kernel/panic kernel/panic_on_oops kernels key
+key-only key-value key/cert key/certificate key_name key_share keyctl keyed keyfile keyfunc keyid keyidhashlasttimestampsecondsmetriclabels
+keyidhashstatuslasttimestampsecondsmetriclabels keyidhashtotalmetriclabels keyindex keypair keypath keyring keyrings keyrootfunc keys
+keys-changed-during-backup keys-during-change keys-not-written keyset keysfunc keytype keyword keywords kib kid kill killall killallchildren
+killcontainer killed killer killing killpod kind kinds klog kms kmsg kmutex knet knet_handle_crypto_set_config knet_handle_crypto_use_config
+knet_handle_new knet_host_get_host_list knet_link_set_ping_timers knet_link_set_pong_count knet_link_set_priority know known known_hosts
+knownobjects knows kronosnet kube kube-aggregator kube-apiserver kube-apiserver-serving kube-controller-manager kube-controller-manger
+kube-dns kube-firewall kube-iptables-hint kube-network-policies kube-prometheus kube-proxy kube-proxy-not-running kube-public kube-scheduler
+kube-services kube-system kube-system/coredns kube-system/kube-proxy kube-system/metrics-server kube-system/quorate-metrics kube-vip
+kube_apiserver_port kube_control_plane kube_coverage_flush_interval kube_encrypt_secret_data kube_feature_gates
+kube_kubeadm_apiserver_extra_args kube_network kube_network_plugin kube_node kube_oidc_url kube_pods_subnet kube_proxy_mode
+kube_proxy_remove kube_service_addresses kube_version kube_vip_address kube_vip_enabled kubeadm kubeadm-config kubeadm-failed kubeadmconfig
+kubeapiburst kubeapiqps kubeclient kubeconfig kubeconfig-not-usable kubeconfigdir kubeconfigs kubeconfigspec kubectl kubectl-missing kubelet
+kubelet's kubelet-config kubelet-finalize kubelet-flag-unknown kubelet-start kubelet_custom_flags kubelet_extra_args kubelet_max_pods
+kubelet_process kubelet_working_pods kubeletconfig kubeletconfigflag kubeletconfiguration kubeletcrashloopbackoffmax
+kubeletensuresecretpulledimages kubeletextraargs kubeletinusernamespace kubelets kubelets-too-old kubeletseparatediskgc kubeletversion
+kubeletvolumehost kubeletvolumepluginmgr kubemark kubeprism kubeproxyconfiguration kubereserved kubereservedcgroup kubernetes
+kubernetes-managed kubernetes-programs-differ kubernetes-programs-unavailable kubernetes-programs-unusable kubernetes-service-differs
+kubernetes_audit kubernetes_exec_info kubernetes_service_host kubernetes_service_port
+kubernetesapiapprovalpolicyconformantconditioncontroller kubernetesversion kubeschedulerconfiguration kubevip kustomize kv kvm kvordering
+kvprefix kvstore l lab lab-cannot-pull lab-gateway-taken lab-has-hosted-clusters lab-has-one-subnet lab-not-removed lab-not-running
+lab-subnet-in-use label labeled labelled labels labelselector labelservicename labs lack lacks lame lameduck lane languages large
+large-packets-lost larger largest last last-applied last-replica-without-place last-used last_folder last_man_standing last_mount lasted
+lastest lastindex lasting lastinsertedkey lasts lastterm lastused late latency later latest launch layer layer_content_caches layers layout
+lazy-unmount lazy-unmounting lb lbs lc lchown lcow-layer lcow-layers le lead leader leader's leader-elect-recovery-deadline leaderelection
+leaderelectionrecovery leaders leadership leading leading/trailing leads leaf leafpageelement leafs leakage leaked learner learners
 learnersnext learns lease lease-expired leasecandidate leasecandidateinformer leasecheckpoint leasecheckpointpersist leaseduration
 leaseinformer leasems leases leasingkv least leastconn leave leaves leaving left left-machine-refuses left-machine-runs
 left-machine-unreachable leftmost leftovers leftwidth legacy legacy_token_tracking_controller len length lengths lenient less lessor let
-lets letter letters level levels lf lib liberation libnginx-mod-stream libraries library librarypath life lifecycle lifetime light like
-likely limit limitation limited limitedswap limiter limiting limitrange limits line linearizable linearized lineending lines linesabove
-linetype lingering link link-local linkbeat_interfaces linkbeat_use_polling linkname linkpath links linux linux-image-generic linux-required
-list list/index listaction listallallocateddevices listandwatch listcollection listcontainers listcontainerstats listed listen
-listen-client-urls listen-metrics-urls listener listeners listening listenpacket listens lister listimages listing listmachines listmeta
+lets letter letters level levels lf lib lib_init_fn liberation libnginx-mod-stream libraries library librarypath license life lifecycle
+lifecyle lifetime light like likely limit limit_conn_zone limit_req limitation limited limitedswap limiter limiting limitms limitnofile
+limitrange limits line linearizable linearized lineending lines linesabove linetype lingering link link-local linkbeat linkbeat_interfaces
+linkbeat_use_polling linked linkname linkpath links linux linux-image-generic linux-required list list/index list/watch listaction
+listallallocateddevices listandwatch listcollection listcontainers listcontainerstats listed listen listen-client-urls listen-metrics-urls
+listener listener/frontend listeners listening listening/serving listenpacket listens lister listimages listing listmachines listmeta
 listmetricdescriptors listmodels listoptions listpods listpodsandbox listpodsandboxmetrics listpodsandboxstats listresourceversion lists
-listset listtype listwatcher literal literals little live livelock liveness lladdr lo load load-balancer-address-unreachable
-load-client-ended load-client-start-failed loadbalance loadbalancer loadbalancer_apiserver loadbalancer_apiserver_localhost loadbalancerip
-loadbalancers loadbalancersourceranges loaded loader loading local local-path local-path-provisioner localapiendpoint localavailability
+listset listtype literal literals little live livelock liveness lladdr lms lo load load-balancer-address-unreachable load-client-ended
+load-client-start-failed loadbalance loadbalancer loadbalancer_apiserver loadbalancer_apiserver_localhost loadbalancerip loadbalancers
+loadbalancersourceranges loaded loader loaderrandomseed loading local local-path local-path-provisioner localapiendpoint localavailability
 localdiscoverycacheinvalidation localdiscoverycacheticker localdiscoveryinfocache locale localendpoints localhost localhostprofile
-localhostref locally localstoragecapacityisolationfsquotamonitoring localvolume locate location locations lock lock-credentials-invalid
-lock-options-invalid lock-store-unreachable lock-store-unsupported lock-type locked locked-to-default lockfile locking locks log
-log-file-age log-file-size log-hash log-health-checks log-uri logged logger loggers logging logic login logind loglevel logoutput logs long
-long-running longer longest longestms longrunning look look_ms looked looked-up looking looks lookup lookupgroup lookupgroupid lookupid loop
-loopback lose loses losetup losing loss losses losslessly lossreason lost lost/stopped lot low lower lower-case lowercase lowercasing
-lowerdir lowerdir's lowered lowers lowthresholdpercent lru ls lsattr lstat lt lua-load luac lun m mac machine machine-at-other-address
-machine-boot-timed-out machine-disk-too-small machine-exists machine-not-answering machine-not-rebooted machine-not-stopping
-machine-of-another-cluster machine-outside-subnet machine-outside-zone-subnet machine-port-unreachable machine-unreachable
-machine-would-not-start machineaddress machineindex machines machines-not-in-file machines-without-zone machinesubnet macos made madvise
-magic mail mailer main mainpid maint maintains maintenance maintenance-mode maintenance/defragment maintenance/status major major/minor
-major/minor/patch majority make make-mirror makecache makedevicemountpath makeloopdevice makes making malformatted malformed malfunctional
-malicious malloc man manage managed managedfields management manager managers manages mandatory manifest manifest-based manifestdigestspath
-manifests manifests-partly-taken-back manifests-taken-back manipulating manual manually many many-etcd-members map mapdevice mappable
-mappath mapped mapper mapping mappings mappoddevice maps mark mark-control-plane markdown marked marker marking markremountrequired marks
+localhostref locally localstoragecapacityisolationfsquotamonitoring localsubjectaccessreview localvolume locate located location locations
+locator lock lock-credentials-invalid lock-on lock-options-invalid lock-store-unreachable lock-store-unsupported lock-type locked
+locked-to-default lockfile locking locks log log-file-age log-file-size log-format log-format-sd log-forward log-hash log-health-checks
+log-uri logfile logged logger logger_subsys loggers logging logic login logind logins loglevel logoutput logs lone long long-running longer
+longest longestms longrunning look look_ms looked looked-up looking looks lookup lookupgroup lookupgroupid lookupid lookups loop loopback
+looping lose loses losetup losing loss losses losslessly lossreason lost lost/stopped lot low lower lower-case lowercase lowercasing
+lowerdir lowerdir's lowered lowers lowthresholdpercent lru ls lsattr lsm lstat lt lua lua-load lua-load-per-thread luac lun lvalue lvs
+lvs_sync_daemon lvs_sync_daemon_interface lvs_syncd lvs_timeout lvs_timeouts m mac machine machine-at-other-address machine-boot-timed-out
+machine-disk-too-small machine-exists machine-not-answering machine-not-rebooted machine-not-stopping machine-of-another-cluster
+machine-outside-subnet machine-outside-zone-subnet machine-port-unreachable machine-still-off machine-unreachable machine-would-not-start
+machineaddress machineindex machines machines-not-in-file machines-without-zone machinesubnet macos made madvise magic mail mailer mailers
+main mainpid maint maintains maintenance maintenance-mode maintenance/defragment maintenance/status major major/minor major/minor/patch
+majority make make-mirror makecache makedevicemountpath makeloopdevice makes making malformatted malformed malfunctional malicious malloc
+man manage managed managedfields management manager managers manages mandatory manifest manifest-based manifestdigestspath manifests
+manifests-partly-taken-back manifests-taken-back manipulating manual manually many many-etcd-members map mapdevice mappable mappath mapped
+mapper mapping mappings mappoddevice maps mark mark-control-plane markdown marked marker marking markremountrequired marks
 markvolumeasuncertain marshal marshaled marshaling marshaljson marshalling mask masked masquerade master master-count masters match
 matchancestorshortcircuit matchcondition matchconditions matched matcher matches matchfields matching matchlabelexpressions matchnum
-materializes math max max-allowable-numa-nodes max-endpoints-per-slice max_age max_auto_priority max_concurrent max_idle_conns maxconn
-maxelem maxendpointspersubset maxfiles maximum maxinterval maxitems maxlength maxopenfiles maxparallelimagepulls maxpathlen maxpods
-maxproperties maxsize maxskew maxsurge maxtries maxunavailable maxversion maxwaitforunmountduration maxwatchtimeout may maybe mb mean means
-meant meantime meanwhile measure measured measurement measurements measures measuring media media-type medians mediatype mediatypesubtype
-mediatypetype medium meet mem member member's memberhash memberid members members_removed membership memcg memory memory-backed
-memory-too-small memoryaccounting memorymanager memoryqos memoryreservationpolicy memorystats memoryswapbehavior memorythresholdnotifier
-memorythrottlingfactor mems memtotal merge merged mergepgids merging message messageexpression messages met meta metadata metallb
-metallb-not-ready metallb-system metallb-system/controller metallb-system/quorate metallb_enabled metallbnamespace metanamespacekeyfunc
-metapageid metastore meth method methods metric metricdescriptors metrics metrics-not-enabled metrics-not-possible metrics-not-scraped
-metrics-not-served metrics-server metrics-token-missing metricsbindaddress metricvaluelist mib mid-air middle middlebox might migratable
-migrate migrated migrating migration migrator milli milli-value millicores milliseconds mime-type min minage minavailable
-mincompatibilityversion mincount mindomains mingroupcount minify minimal-server-version minimum mininterval minitems minlength minmatchnum
-minor minority minproperties minreadyseconds minsize minus minute minutes minversion minwatchtimeout mirror mirrored mirroring
-mirroring-concurrent-service-endpoint-syncs mirroring-max-endpoints-per-subset mirrors misalignments misbehaving misconfiguration
-misconfigured misformatted mismatch mismatched mismatches mismatching misplaced miss missed missing missing-field misspelt mistakes misuse
-mitm mix mixed mkdir mkfifo mkfs mktemp mlock mlock/munlock mmap mmdebstrap mnt mock mod mode model models modes modification modifications
-modified modifiers modify modifying modprobe module modules modulus moment momentarily monitor monitor-uri monitoring monitors mono
-monotonic monotonically month more more-dns-replicas-than-nodes morph most mount mount-point mounted mountedpods mounter
-mountercanskipmountpointchecks mountinfo mounting mountpath mountpoint mountpoints mountpropagation mounts move move-leader moved moves
-moving ms msg msgappresp msgforgetleader msgprop msgreadindex msgreadindexresp msgs msgtimeoutnow mtu much multi multi-domain/port
-multi-line multibyte multicast multicluster multihop multipart multipartreader multipath multiplatform multiple multiple-documents
-multipleof multiplex multipoint multiport munlock munmap must mut mutate mutating mutatingadmissionpolicy mutatingadmissionpolicybinding
-mutatingchan mutatingwebhookconfiguration mutation mutations mutator mutex mutual mutually mux mv mvcc myfeature myfeature/mysubfeature n
-name name's name-not-confirmed name-not-resolved name-server name-server-missing name-server-silent name/creation name_in nameconstraints
-named namedcurve namedpipe nameless namelist names nameserver nameservers namespace namespace/name namespace_label namespace_with_ipsets
-namespaced namespacegetter namespacelister namespacematcher namespaces namespacescoped namespaceselector namingconditioncontroller nano
-narrow narrowed nat native native-cbor-unstructured-cbor-native native-cbor-unstructured-cbor-unstructured
-native-json-unstructured-json-native native-json-unstructured-json-unstructured naturally nbproc nbytes nd-neighbor-advert
-nd-neighbor-solicit ndb/cs near nearest nearly necessary need needed needing needlessmoves needresize needs negative negotiate negotiated
-negotiatedserializer negotiation neigh neighbour neighbours neither nerdctl nested nestedmarshalto net net/http net/url net_namespace
-net_namespace_ipvs netlink netns netnspath netwok network network-drops-traffic network-flag network-namespace-taken network-policies
-network-test-inconclusive networking networkpolicies networkpolicy networks networkunavailable never new newbuilderfromexistingworkload
-newclientconn newdata newer newerr newest newfunc newlistfunc newly newmounterinternal newobj newraft newrequest
-newresourceexpirationevaluator newrevision newtestablecontroller newtlsserver newurls newwrappermounter newwrapperunmounter next nextprotos
-nf_conntrack nf_conntrack_tcp_be_liberal nfacct nfs nft nft-sets-crash-kube-proxy nft_queue nftables nginx nginx-common nginx-light night
-nightly nil nine no no-balancer no-break no-bundle-source no-control-plane no-etcd no-node-for-metallb no-node-for-pods no-op no-queue
-no-quorum-policy no-recorded-run no-room-to-set-aside no_accept no_color no_proxy noadditem/noremoveitem nobody node node's
-node-cannot-reach-api node-cannot-reach-services node-local node-not-back node-not-initialised node-not-ready node-not-ready-after-reboot
-node-not-registered node-not-testable node-pod-subnet-differs node-port-out-of-range node-ports node-proxy-address-taken
-node-setting-ends-pods node-still-cordoned node-under-pressure node-version-differs node-worse-with-programs node-zone-differs nodeaddresses
-nodeaffinity nodeaffinityargs nodeallocatableresourceclaimstatuses nodeallocatableresources nodeallocatableupdateperiodseconds nodeareas
-nodebinaries nodecidr nodecondition nodeexpandsecretref nodeexpandvolume nodegetinfo nodegetstoragehealth nodegetvolumehealth nodegroup
-nodeinfo nodeinformer nodeinfos nodeip nodeipam nodeips nodeleasedurationseconds nodelifecycle nodelifecylecontroller nodelister
-nodelocalloadbalancing nodelogquery nodematches nodename nodenetworkunavailable nodepath nodeport nodeportaddresses nodeports
-nodeprepareresources nodeprepareresourcesrequest nodeprepareresourcesresponse nodepublishvolume nodeready noderegistration
+material materializes math max max-allowable-numa-nodes max-endpoints-per-slice max-frame-size max-object-size max_age max_auto_priority
+max_bytes max_concurrent max_frame_size max_hops max_idle_conns max_network_delay max_records max_streams max_ttl maxconn maxelem
+maxendpointspersubset maxfiles maximum maxinterval maxitems maxlen maxlength maxnamedmachines maxopenfiles maxparallelimagepulls maxpathlen
+maxpods maxproperties maxsize maxskew maxsurge maxtries maxunavailable maxversion maxwaitforunmountduration maxwatchtimeout may maybe mb
+mbuf mcast mdat mdhd mdia mean meaning meaningless means meant meantime meanwhile measure measured measurement measurements measures
+measuring mebibytes mechanism media media-type medians mediatype mediatypesubtype mediatypetype medium meet mem memb_join
+memb_state_gather_enter member member's member_add memberhash memberid members members_removed membership membersuffix memcached memcg memfd
+memory memory-backed memory-too-small memoryaccounting memorymanager memoryqos memoryreservationpolicy memorystats memoryswapbehavior
+memorythresholdnotifier memorythrottlingfactor mems memtotal merge merged mergepgids merging message messageexpression messages met meta
+metadata metallb metallb-not-ready metallb-system metallb-system/controller metallb-system/quorate metallb_enabled metallbnamespace
+metanamespacekeyfunc metapageid metastore meth method methods metric metricdescriptors metrics metrics-not-enabled metrics-not-possible
+metrics-not-scraped metrics-not-served metrics-server metrics-token-missing metricsbindaddress metricvaluelist mib mid-air middle middlebox
+might migratable migrate migrated migrating migration migrator mii milli milli-value millicores milliseconds mime-type min min-recv
+min_auto_priority_delay min_rx min_ttl min_tx minage minavailable mincompatibilityversion mincount mindomains minf mingroupcount minify
+minimal-server-version minimum mininterval minitems minlength minmatchnum minor minority minproperties minready minreadyseconds minsize
+minus minute minutes minversion minwatchtimeout mirror mirrored mirroring mirroring-concurrent-service-endpoint-syncs
+mirroring-max-endpoints-per-subset mirrors misalignments misbehaving misc misconfiguration misconfigured misdirected misformatted mismatch
+mismatched mismatches mismatching misplaced miss missed missing missing-field misspelt mistake mistakes misuse mitm mix mixed mkcol mkdir
+mkfifo mkfs mktemp ml-dsa mlock mlock/munlock mmap mmdebstrap mnl_socket_recvfrom mnt mock mod mode model models modes modification
+modifications modified modifier modifiers modify modifying modprobe module modules modulus moment momentarily monitor monitor-uri monitoring
+monitors mono monotonic monotonically month moov more more-dns-replicas-than-nodes morph most mount mount-point mount_dead mountable mounted
+mountedpods mounter mountercanskipmountpointchecks mountinfo mounting mountpath mountpoint mountpoints mountpropagation mounts move
+move-leader moved moves moving mpls mpxs mqtt mqueue ms msg msg_len msgappresp msgforgetleader msgprop msgreadindex msgreadindexresp msgs
+msgtimeoutnow mss mtu much multi multi-attach multi-domain/port multi-line multi-message multi-threaded multibyte multicast multicluster
+multihop multipart multipartreader multipath multiplatform multiple multiple-documents multipleof multiplex multiplexer multiplier
+multipoint multiport munlock munmap must mut mutate mutating mutatingadmissionpolicy mutatingadmissionpolicybinding mutatingchan
+mutatingwebhookconfiguration mutation mutations mutator mutex mutual mutually mux mv mvcc mvhd my myfeature myfeature/mysubfeature n na name
+name's name-not-confirmed name-not-resolved name-server name-server-missing name-server-silent name/creation name_in nameconstraints named
+namedcurve namedpipe nameless namelist names nameserver nameservers namespace namespace/name namespace_label namespace_with_ipsets
+namespaced namespacegetter namespacelister namespacematcher namespaces namespacescoped namespaceselector namespacing
+namingconditioncontroller nano narrow narrowed nat native native-cbor-unstructured-cbor-native native-cbor-unstructured-cbor-unstructured
+native-json-unstructured-json-native native-json-unstructured-json-unstructured naturally nb_get_retry nbproc nbytes nd-neighbor-advert
+nd-neighbor-solicit ndb/cs ndisc ne near nearest nearly necessary need needed needing needlessmoves needresize needs negation/default
+negative negotiate negotiated negotiatedserializer negotiation neigh neighbor neighbour neighbours neither nerdctl nested nestedmarshalto
+net net/http net/url net_namespace net_namespace_ipvs netlink netns netnspath netpolicy netscaler netwok network network-change-in-upgrade
+network-drops-traffic network-flag network-namespace-taken network-policies network-test-inconclusive networking networkpolicies
+networkpolicy networks networkunavailable never new newbuilderfromexistingworkload newclientconn newdata newer newerr newest newfunc
+newlistfunc newly newmounterinternal newobj newpausablecontrollerloop newraft newrequest newresourceexpirationevaluator newrevision
+newtestablecontroller newtlsserver newurls newwrappermounter newwrapperunmounter next nexthop nexthops nextprotos nextupdate nf_conntrack
+nf_conntrack_max nf_conntrack_tcp_be_liberal nfacct nfs nft nft-sets-crash-kube-proxy nft_queue nftables nginx nginx-common nginx-light nic
+nice night nightly nil no no-balancer no-break no-bundle-source no-control-plane no-etcd no-node-for-metallb no-node-for-pods no-op no-queue
+no-quorum-policy no-recorded-run no-room-to-set-aside no_accept no_checker_emails no_color no_proxy no_track noadditem/noremoveitem nobody
+node node's node-allocatable node-cannot-reach-api node-cannot-reach-services node-controller node-local node-not-back node-not-initialised
+node-not-ready node-not-ready-after-reboot node-not-registered node-not-testable node-pod-subnet-differs node-port-out-of-range node-ports
+node-proxy-address-taken node-setting-ends-pods node-still-cordoned node-under-pressure node-version-differs node-worse-with-programs
+node-zone-differs node_info_from_controller nodeaddresses nodeaffinity nodeaffinityargs nodeallocatableresourceclaimstatuses
+nodeallocatableresourcemappings nodeallocatableresources nodeallocatableupdateperiodseconds nodeareas nodebinaries nodecidr nodecondition
+nodeexpandsecretref nodeexpandvolume nodegetinfo nodegetstoragehealth nodegetvolumehealth nodegroup nodeid nodeinfo nodeinformer nodeinfos
+nodeip nodeipam nodeips nodeleasedurationseconds nodelifecycle nodelifecylecontroller nodelist nodelister nodelocalloadbalancing
+nodelogquery nodematches nodememoryreservationpolicy nodename nodenetworkunavailable nodepath nodeport nodeportaddresses nodeports
+nodeprepareresources nodeprepareresourcesrequest nodeprepareresourcesresponse nodeprograms nodepublishvolume nodeready noderegistration
 noderesourcesbalancedallocationargs noderesourcesfitargs nodes nodeselection nodeselectionperdevice nodeselector nodeselectorterms
 nodestagesecretref nodestagevolume nodestatusmaximages nodestitle nodestoupdatestatusfor nodeswap nodesyncservice nodetaintspolicy
 nodetomember nodetree nodeunprepareresource nodeunprepareresources nodeunprepareresourcesrequest nodeunprepareresourcesresponse
-nodewatchresources nodiscard noerror noexecute noise nomad nominated nominator non non-advancing non-alignment non-allocated non-answer
-non-assignable non-attachable non-authoritative non-blocking non-body non-boolean non-bound non-breaking non-change non-closed
-non-conflicting non-connect non-consecutive non-data non-default non-directory non-empty non-error non-exist non-existent non-existing
-non-exited non-fatal non-freelist non-global non-group non-handshake non-hijacker non-hostprocess non-ignored non-in non-increasing
-non-integral non-joint non-json non-kernel non-keys non-lowercase non-matching non-negative non-nil non-node non-normalized non-numeric
-non-open non-owned non-pod non-podgroup non-pointer non-pointer/non-omitempty non-production non-pv non-pvc non-recursive non-resource
-non-reverse non-root non-running non-sizer non-snap non-socket non-streaming non-string non-success non-successful non-systemd non-tcp
-non-terminal non-terminated non-vac non-valid non-waitstatus non-windows-layer non-writable non-zero nonblocking nonbody nonce
-nondeterministic none nonempty nongorestful nonmutatingchan nonresourceurls nonroundtrippableinternaltypes
-nonstructuralschemaconditioncontroller nonzero noop noopexpandablevolumeplugininstance nopreempt nor normal normalize normalized
-normalizeplacementscore normalizing normally noschedule nospace noswap not not-found not-initial not-ready notaints notation note notes
-notfound notfoundhandler nothing nothing-provides-services nothing-to-keep notice noticed notices notification notifications notified
-notifier notifies notify notify_fifo notify_socket notifying noto notready notreadytaint notreadytoleration now nowms nowork nproc
-nput/output nr nrestarts nri nri-adjust nri-adjusted nri/runtime ns nsenter nsid ntfs nud nul null null-io num numa numanode number numbers
-numeric numerical numerically numericstring nvidia o o_append o_path oauth obj object object's objectid objectmeta objects objects-deleted
-objects/label objectselector objecttype observation observations observe observed observed-name-taken observedmanager observer observes
-observing obsolete obtain obtaining occupied occupying occur occurred occurs oci ociname octets od odd of ofdlockfile ofdtrylockfile off
-offer offered offers official officially offset often oid oidc oidc-client-id oidc-issuer-url ok old old-config-file old-kubernetes-version
-old/new olddata older oldest oldline oldobj oldobject oldrevision omit omits omitted on on-going on-marked-down onadd once onconfig ondelete
-ondriveradd ondriverdelete one one-processor one-required ones ongoing onheartbeatfailure online online-cpus onlink only onpodsandboxready
-onstartedleading onstoppedleading onto onupdate oo oom oom_score_adj oomscore oomscoreadj oomwatcher op opaque opaquesigner open openapi
-openapiconfig openapitest openatindex opened openid openidconnect opening opens openssh openssl opentelemetry openwalfiles operate operated
-operates operating operating-system-not-tried operating-system-unsupported operation operations operator operators opportunisticbatch opt
-optimal optimistically optimisticput optimized option optional optionally options opts or order ordered ordering ordinary organization orgs
-orig origin original originms orphan orphandependents orphaned orphaning os os-release os/signal osandversion ot other other-lab-running
-other-use other-zone-drained others otheruse otherwise otherzones our ours out out-of-date out-of-range out-of-service outage outages
-outcome outdated outer outgoing outlast output outside outstanding over over-write overall overcommit overdue overflow overflows overhead
-overlap overlapped overlapping overlaps overlay overlayerr overload overloaded overloading overridden override override_path overrides
-overriding overshot oversized overwrite overwritten own own-encryption-in-use own_in own_pids owned owner owner-has-mirrors
-owner-verifies-images ownerref ownerreference ownerreferences ownerrefs owners ownership owns p p_pidfd pa pace pacemaker pack package
-package-manager-locked package_is_installed packages packages-not-updated packet packet-size-differs packetqueue packets
+nodewatchresources nodiscard noerror noexecute noise nomad nominated nominator non non-active non-advancing non-alignment non-allocated
+non-answer non-apex non-assignable non-attachable non-authoritative non-blocking non-body non-boolean non-bound non-breaking non-change
+non-closed non-conflicting non-connect non-consecutive non-critical non-data non-default non-directory non-empty non-error non-exist
+non-existent non-existing non-exited non-fatal non-freelist non-global non-group non-handshake non-hijacker non-hostprocess non-http
+non-ignored non-in non-increasing non-integral non-joint non-json non-kernel non-keys non-lowercase non-matching non-metadata non-negative
+non-nil non-node non-normal non-normalized non-null non-numeric non-open non-owned non-pod non-podgroup non-pointer
+non-pointer/non-omitempty non-production non-pv non-pvc non-recursive non-resource non-reverse non-root non-running non-sizer non-snap
+non-socket non-ssl non-streaming non-string non-success non-successful non-systemd non-tcp non-terminal non-terminated non-vac non-valid
+non-waitstatus non-windows-layer non-writable non-zero nonblocking nonbody nonce nondeterministic none nonempty nongorestful nonmutatingchan
+nonresourceurls nonroundtrippableinternaltypes nonsense nonstructuralschemaconditioncontroller nonzero noop
+noopexpandablevolumeplugininstance nopreempt nor normal normalize normalized normalizeplacementscore normalizer normalizing normally
+noschedule nospace noswap not not-enabled not-implemented not-initial not-ready notafter notaints notation notbefore note notes notfound
+notfoundhandler nothing nothing-provides-services nothing-to-keep notice noticed notices notification notifications notified notifier
+notifies notify notify_backup notify_fault notify_fifo notify_master notify_priority_changes notify_socket notify_stop notifying noto
+notready notreadytaint notreadytoleration now nowms nowork nozzle npn nproc nput/output nr nrestarts nri nri-adjust nri-adjusted nri/runtime
+ns nsdelegate nsenter nsid ntfs nud nuke nul null null-io num numa numanode number number/range numbers numeric numerical numerically
+numericstring nvidia nx o o_append o_direct o_path oauth obj object object's objectid objectmeta objects objects-deleted objects/label
+objectselector objecttype observation observations observe observed observed-name-taken observedmanager observer observes observing obsolete
+obsoleted obtain obtaining obuf occupied occupying occur occurred occurrences occurs oci ociname ocsp ocsp-response octets od odd oem of
+ofdlockfile ofdtrylockfile off offer offered offers official officially offset often oid oidc oidc-client-id oidc-issuer-url ok old
+old-config-file old-kubernetes-version old/new olddata older oldest oldline oldobj oldobject oldrevision omit omits omitted omittedcount on
+on-demand on-going on-marked-down onadd once onconfig ondata ondelete ondenial ondriveradd ondriverdelete one one-processor one-required
+ones ongoing onheartbeatfailure online online-cpus onlink only onlycap onpodsandboxready onstartedleading onstoppedleading onto onupdate oo
+oom oom_kill oom_score_adj oomscore oomscoreadj oomwatcher op opaque opaquesigner open open_file_cache open_log_file_cache openapi
+openapiconfig openapitest openatindex opendir opened openid openidconnect opening opens openssh openssl opentelemetry opentracing
+openwalfiles oper/admin operate operated operates operating operating-system-not-tried operating-system-unsupported operation operational
+operations operator operators opportunisticbatch opt optimal optimistically optimisticput optimized option optional optionally options opts
+or order ordered ordering orders ordinary orf_token organization orgs orig origin origin_mask original originms orphan orphandependents
+orphaned orphaning os os-release os/signal osandversion ot ot-group ot-scope other other-lab-running other-use other-zone-drained others
+otheruse otherwise otherzones our ours out out-of-date out-of-range out-of-service out-of-zone outage outages outcome outdated outer
+outgoing outlast output outside outstanding over over-write overall overcommit overdue overflow overflows overhead overlap overlapped
+overlapping overlaps overlay overload overloaded overloading overly overridden override override_path overrides overriding overrun overshot
+oversized overwrite overwriting overwritten own own-encryption-in-use own_in own_pids owned owner owner-has-mirrors owner-verifies-images
+ownerkinds ownerref ownerreference ownerreferences ownerrefs owners ownership ownership/access owning owns p p_pidfd pa pace pacemaker pack
+package package-manager-locked package_is_installed packages packages-not-updated packet packet-size-differs packetqueue packets
 packetsoutbounddiscarded packetsoutbounderrors packetsreceiveddiscarded packetsreceivederrors packetsreceivedpersecond packetssentpersecond
-packs pad padded padding page pageid pages pagesize paginated pair pairname panic panic'd panic-reason panicked panicking panicrangestate
-parallel parallelism param parameter parameternotfoundaction parameters paramkind paramref params parent parent's parent-owned parenthetical
-parentobject parents parse parse_revision parsebytes parsecertificate parsed parseecprivatekey parseint parsemultipartform
-parsepkixpublickey parser parsers parsewalname parsing part part-needs-one-subnet partial partialobjectmetadata partialobjectmetadatalist
-partialpath partition partitionable partitioned partly parts party pass passed passes passing passphrase passwd password password-kept
-passwordless passwords past paste pasted-text patch patch-rejected patched patches patching patchoptions patchpvcstatus path pathisdevice
-paths pattern patterns pause paused payload pc pci pcie pconn pd pdb pec peek peer peer's peer-aggregated peer-identity-lease
-peer-transport-security peer/client/metrics peer_endpoint_controller's peercertsans peerport peers peerurl peerurls pem pem-encoding pending
-pendingexpiration people per per-version percentage percentile perf perf_event_open perform performance performed performing perhaps period
-periodic perl permanent permanently permission permissions permit permitted persist persistconn persisted persistence persistent
-persistentvolume persistentvolumeclaim persistentvolumecontroller persistentvolumesource persistiscsi person pflag pgid pgids pgrep phase
-phases phrase physical pick picked pid pidfd pidfd_open pidfd_send_signal pidof pids pidstatus pieces pin ping pings pinned
-pinned-namespaces pinning pins pipe pipeline pipelines pipelining pipes pkg pki pkill place placeholder placement placement's
-placementcyclestate placementfeasible placementfeasibleplugin placements placementscore places placing plain plainhttp plan plan-outdated
-plane planes planned platform platforms plc please pleg plugged plugin plugin's plugin-error plugin/volume plugininfo pluginname plugins
-plural pod pod's pod-budget-never-met pod-budget-not-met pod-cannot-reach-api pod-cannot-reach-pod pod-cannot-reach-service pod-level
-pod-not-recreated pod-subnet-too-small pod-with-several-budgets pod_lines pod_logs pod_sandbox_id podbase podcertificate
-podcertificateprojection podcertificaterequest podcertificaterequests podcidr podcidrs poddisruptionbudget poddisruptionbudgets
-podexistsinvolume podfailurepolicy podfrom podgc podgroup podgroupassignments podgrouppostfilter podgroupresourceclaim podgroups
-podgroupstatedata podgrouptemplate podgrouptemplates podid podinfo podlevelresourcemanagers podlister podlogsdir podlogsdirectory
-podlogsquerysplitstreams podman podname podnamespace podnetworkcidr podreadytostartcontainers podresourceclaim podresources pods
-pods-cannot-reach-endpoint pods-held-by-silent-node pods-not-ready-again pods-return-to-node pods-without-controller podsanbox podsandbox
-podsandboxstats podsandboxstatus podsecurity podsecurityconfiguration podsecurityregistry podsgetter podspecextractor podspercore podstatus
-podsubnets podtopologyspreadargs poduid point pointer pointers points policies policies-need-routed policy policy's policy-takes-effect poll
-polling pollinterval pollintervalms polls pong pool pool-holds-other-cluster-address pool-holds-used-addresses pool-outside-subnet pool_name
-pools pop poparray popbatch popobject popped populate populated populating population populator port port-in-use port-in-use-here portal
-portals portforward portmappings portrange portrangevar ports portworxvolume pose position positive posix_openpt possibilities possible
-possibly post post-create post-start post-stop post-sync post-termination post-timeout post-update post-upgrade postfilter posting postponed
-poststarthook poststarthooks potential potentially power powered powers pprof pre-allocate pre-allocated pre-bound pre-candidate
-pre-connected pre-create pre-existing pre-installed pre-loaded pre-populated pre-release pre-release/metadata pre-resize pre-resize-capacity
-pre-shutdown pre-tls pre-update pre-vote pre_shared_key preallocate prealpha prebind prebindpreflight precalculated precedence preceding
-precondition preconditions predicate predict predicted prediction predictions preempt preempted preempting preemption preemptionpolicy
-preemptoff preemptor preempts preenqueue pref preface prefer preferably preference preferences prefernoschedule preferred
-preferredaffinityterms preferredantiaffinityterms preferring prefetch prefilter prefix prefix_lines prefixed prefixes preflight preliminary
-preload prematurely preparation prepare prepared prepareforshutdown prepareobjectforstorage preparing prepend prequeueinghint
-prequeueinghintfn prerelease prerelease/build prescore prescorestate presence present presented presents preserved preserving presetenv
-preshutdown preshutdownhook preshutdownhooks pressure prestartcontainer prestop pretty prevent prevents previous previously primary prime
-primitive print print-value-only print_mount_command printablestring printed printer printf printing prints prior prioritized priority
-priorityclass prioritylevelconfiguration private privateaddress privateannotationsgetter privatekey privileged privileges probably probe
-probe-invalid probe-level probe-not-answering probe-pod-not-ready probed probename probenamespace probeobject probeport prober probes
-probing problem problemdata problems proceed proceeding process processed processes processing processor processor-type-differs
-processorlistener processors processpreemption processstate processvolumesinuse procmount procs prod produce produced production profile
+packs pad padded padding page pagebytes pageid pages pagesize paginated pair pairname pam panic panic'd panic-reason panicked panicking
+panicrangestate parallel parallelism param parameter parameternotfoundaction parameters paramkind paramref params parent parent's
+parent-owned parenthesis parenthetical parentobject parents parse parse_revision parsebytes parsecertificate parsed parseecprivatekey
+parseint parsemultipartform parsepkixpublickey parser parsers parsewalname parsing part part-needs-one-subnet partial partially
+partialobjectmetadata partialobjectmetadatalist partialpath partition partitionable partitioned partly parts party pass passed passes
+passing passive passphrase passwd password password-kept passwordless passwords past paste pasted-text patch patch-rejected patched patches
+patching patchoptions patchpvcstatus path path_dead pathisdevice paths pattern patterns pausable pause paused payload payment pc pci pcie
+pconn pd pdb pdbs pec peek peer peer's peer-aggregated peer-identity-lease peer-transport-security peer/client/metrics
+peer_endpoint_controller's peercertsans peerport peers peerurl peerurls pem pem-encoding pend pending pendingexpiration people per
+per-process per-thread per-version percent percentage percentile perf perf_event_open perform performance performed performing perhaps
+period periodic perl permanent permanently permission permissions permit permitted persist persistconn persisted persistence
+persistence_granularity persistent persistentvolume persistentvolumeclaim persistentvolumecontroller persistentvolumesource persistiscsi
+person pflag pgid pgids pgrep phase phases phrase physical pick picked pid pidfd pidfd_open pidfd_send_signal pidfile pidof pids pidstatus
+pieces pin ping pings pinned pinned-namespaces pinning pins pipe pipeline pipelined pipelines pipelining pipes pkg pki pkill place placed
+placeholder placeholders placement placement's placement-based placementcyclestate placementfeasible placementfeasibleplugin placements
+placementscore places placing plain plainhttp plan plan-outdated plane planes planned platform platforms play playbook playbooks plc please
+pleg pload plug plugged plugin plugin's plugin-error plugin/volume plugininfo pluginname plugins plural pod pod's pod-budget-never-met
+pod-budget-not-met pod-cannot-reach-api pod-cannot-reach-pod pod-cannot-reach-service pod-level pod-loses-data pod-not-recreated
+pod-subnet-too-small pod-template-hash pod-with-several-budgets pod-would-preempt pod_lines pod_logs pod_sandbox_id
+podandcontainerstatsfromcri podbackoffq podbase podcertificate podcertificateprojection podcertificaterequest podcertificaterequest's
+podcertificaterequests podcertssignercontroller podcidr podcidrs poddisruptionbudget poddisruptionbudgets poderrorbackoffq podexistsinvolume
+podfailurepolicy podfrom podgc podgroup podgroupassignments podgroupcyclestate podgrouppostfilter podgrouppostfilterplugin
+podgrouppreemptionstate podgroupresourceclaim podgroups podgroupstatedata podgrouptemplate podgrouptemplates podid podinfo podinformer
+podlevelresourcemanagers podlifecycleeventgeneratorhandler podlist podlister podlogsdir podlogsdirectory podlogsquerysplitstreams podman
+podname podnamespace podnetworkcidr podpidslimit podreadytostartcontainers podresourceclaim podresources pods pods-cannot-reach-endpoint
+pods-have-no-name-server pods-held-by-silent-node pods-not-ready-again pods-return-to-node pods-without-controller pods/binding pods/status
+podsanbox podsandbox podsandboxstats podsandboxstatus podsecurity podsecurityconfiguration podsecurityregistry podsgetter podspecextractor
+podspercore podstatus podsubnets podtopologyspreadargs poduid point pointer pointers points policies policies-need-routed policy policy's
+policy-takes-effect policy-without-effect poll poll_period polling pollinterval pollintervalms polls pong pool
+pool-holds-other-cluster-address pool-holds-used-addresses pool-outside-subnet pool_name pools pop poparray popbatch popobject popped
+populate populated populating population populator port port-forward port-in-use port-in-use-here portal portals portforward portmappings
+portrange portrangevar ports portworxvolume pos pose position positive posix_openpt possibilities possible possibly post post-create
+post-start post-stop post-sync post-termination post-timeout post-update post-upgrade posted postfilter postgresql posting postpone
+postponed poststarthook poststarthooks potential potentially power power-loss-not-confirmed powered powering poweroff powers pprof
+pre-allocate pre-allocated pre-bound pre-candidate pre-connected pre-create pre-existing pre-installed pre-loaded pre-populated pre-release
+pre-release/metadata pre-resize pre-resize-capacity pre-shutdown pre-tls pre-update pre-vote pre_shared_key preallocate prealpha prebind
+prebindpreflight precalculated preceded precedence precedes preceding precise precondition preconditions predicate predict predicted
+prediction predictions preempt preempt_delay preempted preempting preemption preemptionpolicy preemptiontracker preemptoff preemptor
+preempts preenqueue pref preface prefer preferably preference preferences prefernoschedule preferred preferred_lft preferredaffinityterms
+preferredantiaffinityterms preferring prefetch prefilter prefix prefix_lines prefixed prefixes preflight preliminary preload prematurely
+preparation prepare prepared prepareddir prepareforshutdown prepareobjectforstorage preparing prepend prequeueinghint prequeueinghintfn
+preread prerelease prerelease/build prescore prescorestate presence present presented presents preserve preserved preserving preset
+presetenv preshutdown preshutdownhook preshutdownhooks pressure prestartcontainer prestop pretty prevent prevents previous previously prevkv
+primary prime primitive print print-value-only print_mount_command printablestring printed printer printf printing prints prior prioritized
+priority priorityclass prioritylevelconfiguration private privateaddress privateannotationsgetter privatekey privileged privileges probably
+probe probe-invalid probe-level probe-not-answering probe-pod-not-ready probe-pods-failed probed probename probenamespace probeobject
+probeport prober probes probing problem problemdata problems proc proc_event proceed proceeding process process's process-wide
+process_monitor_rcv_bufs process_monitor_rcv_bufs_force processed processes processing processor processor-type-differs processorlistener
+processors processpreemption processstate processvolumesinuse procmount procs prod produce produced product production profile
 profile-needs-machines profile-partly-replaced profiles profiletype profiling program program-differs-from-files programmer programming
-programs programs-missing progress progressnotify project projected projection projections prometheus prometheus-config-exists
-prometheus-exporter promised promises promote promoted promoting promotion prompt proof prop propagate propagated propagation proper
-properly properties property proposal proposed props protect protection protects proto protobuf protocol protocols prototype prove proven
-proves provide provided provider providerid providers provides providing provision provisionable provisionclaim provisionclaimoperation
-provisionclaimoperationexternal provisioned provisioner provisioning proxier proxies proxy proxy-cert-file proxy-key-file proxy-url
-proxy_connect_timeout proxy_pass proxy_timeout proxying proxymodes proxyserver prune pruned pruner pruning pseudo psi psk pskbinders ptr
-ptrsliceupdate pty public public-key public/private publicaddress publickey publish published publisher publishes publishing pull pulled
-pullimage pulling pulls punctuation punycode pure-iptables purge purpose purposes push pusharray pushed pushing pushobject put put_parts
-putidleconn puts putting pv pv's pvc pvcinformer pvcs pvinformer pvname pvs pwd q qname qos qps qs qualified quantities quantity quantity's
-quarter queried queries query query_copy querying queue queued queueing queues queuesetconfig queueskip queuesort queuing
-queuingconfiguration quic quic_transport_parameters quiet quorate quorate-backup quorate-defragment quorate-drill/canary quorate-drill/none
-quorate-metrics-collect quorate-preflight quorate-system quorate-system/probe quorate_api_gate quorate_cache quorate_certificate_life
-quorate_component_ready quorate_debian_keyring quorate_debian_mirror quorate_drift_steps quorate_endpoint_ready quorate_etcd_checks
-quorate_etcd_gate quorate_fencing_token quorate_machine_reachable quorate_nginx_checks quorate_operation_running quorate_place
-quorate_registries quorum quot quota quota-backend-bytes quota/period quotaaccessor quotaconfiguration quotamonitor quotas quote quoted
-quoted-string quotes quoting r r/o race rack radius raft raftattributes rafthttp raise raised raising ram ran rancher rand random
-randomization range range_end rangekeys ranges rangestream ranked ranking rate ratelimiter rates rather ratio raw raweffect rawextension
-rawkubeconfigloader rbac rc rcode rdnsequence rdp-cookie rdt re-allocate re-configuration re-configured re-creating re-delete re-enabled
+programs programs-missing progress progressnotify prohibited project projected projection projections prometheus prometheus-config-exists
+prometheus-exporter promised promises promote promote_secondaries promoted promoting promotion prompt proof prop propagate propagated
+propagation proper properly properties property proposal proposed props protect protection protection-missing protects proto protobuf
+protocol protocols prototype prove proven proves provide provided provider providerid providers provides providing provision provisionable
+provisionclaim provisionclaimoperation provisionclaimoperationexternal provisioned provisioner provisioning proxier proxies proxy
+proxy-cert-file proxy-key-file proxy-url proxy_buffer_size proxy_buffers proxy_busy_buffers_size proxy_cache proxy_connect_timeout
+proxy_pass proxy_redirect proxy_timeout proxyflag proxying proxymodes proxyserver prune pruned pruner pruning pseudo psi psk pskbinders pt
+ptr ptrsliceupdate pty public public-key public/private publicaddress publickey publish published publisher publishes publishing pull pulled
+pullimage pulling pulls punctuation punycode pure-iptables purge purpose purposes push push_promise pusharray pushed pushing pushobject put
+put_parts putidleconn puts putting pv pv's pvc pvcinformer pvcs pvinformer pvname pvs pwd q qb_loop_timer_add qdevice qget qname qos qps qs
+qualified quantities quantity quantity's quarter queried queries query query_copy querying question questions queue queued queueing queues
+queuesetconfig queueskip queuesort queuing queuingconfiguration quic quic_transport_parameters quickack quiet quorate quorate-backup
+quorate-defragment quorate-drill/canary quorate-drill/none quorate-metrics-collect quorate-preflight quorate-system quorate-system/probe
+quorate_api_gate quorate_cache quorate_certificate_life quorate_component_ready quorate_debian_keyring quorate_debian_mirror
+quorate_drift_steps quorate_endpoint_ready quorate_etcd_checks quorate_etcd_gate quorate_fencing_token quorate_machine_reachable
+quorate_nginx_checks quorate_operation_running quorate_place quorate_registries quorum quorum_max quot quota quota-backend-bytes
+quota/period quotaaccessor quotaconfiguration quotamonitor quotas quote quoted quoted-string quotes quoting r r/o race rack radius raft
+raftattributes rafthttp raise raised raising ram ran rand random randomization randomly range range_end rangekeys ranges rangestream rank
+ranked ranking ranknodes ranknodesplugin rate ratelimiter rates rather ratio raw raweffect rawextension rawkubeconfigloader rbac rc rcode
+rcv_buf rcvd rdnsequence rdp rdp-cookie rdt re-allocate re-configuration re-configured re-creating re-delete re-enable re-enabled
 re-evaluating re-filter re-filtered re-hash re-hashing re-marking re-queuing re-register re-run re-sync re-syncing re-used re-verification
-reach reachable reached reaches reaching reactor read read-only read-write read/write read_timeout readable readcloser readdir reader
-readerat readers readindex readiness reading readint readlink readlooppeekfaillocked readme readmetaheaders readonly readonlyleasebased
-readonlyoption readonlyport readpage readpageandhwmsize reads readverbs readwalnames readwrite readwriteoncepod ready ready-file
-readycondition readyz real real-time real_server realfifo reallocate really realm realpath reap reaping reapplyhandling reason reasoncode
-reasons reassign rebalancing rebase rebinding reboot reboot-not-survived reboot-refused reboot-stops-service reboot_time rebooted reboots
-reboottime rebuild rebuilding recbytes receive received receiver receives receiving recent recently recentlydeletedgvs recheck rechecking
-recipe recipient reclaim reclaimvolume recognise recognised recognises recognize recognized recommend recommended recommendedpluginorder
-reconcile reconcile-protected reconcile-sync-loop-period reconciled reconciler reconcilestate reconciliation reconciling reconfigure
-reconnect reconnected reconnecting reconnection reconstruct reconstructed reconstructing reconstruction record record-damaged
-record-not-written record-version-unsupported recorded recorder recording records recover recoverable recovered recovered/added recovering
-recovers recovery recreate recreated recreating recreation recurring recursing recursive recursively recv recvfd recvmsg recyclable recycle
-recycled recycler recyclevolumeoperation recycling redefined redirect redirecting redirects redispatch reduce reducing redundancy redundant
-reestablishstreamandresendbuffer reevaluate ref refcount refer reference referenced references referencing referral referred referrer
-referrers referring refers reflect reflector reformat reformatarray reformatobject refresh refresh-token refreshing refs refuse refused
-refuses refusing regard regenerating regex regexp region regionality regions register registered registerflagcompletionfunc registergateway
-registering registerplugin registrar registration registrations registries registry registryburst registryconfiguration registrypullqps
-regresses regular regularly rehearsal rehearse reimport reinitializing reinstalled reject rejected rejecting rejection rejections rejects
-rejoin relabel related relationship relative relax relay release released releases releasesport releasing relevant reliable relist relisting
-reload reloaded reloading remain remaining remains remap remapping remark remedy remembers remote remoteavailability remotecommand remotes
-removal removal-leaves-even-members removal-of-last-machine remove remove-etcd-member-phase remove_chains remove_pod_interfaces
-removecontainer removed removedapis removedmember removeimage removeloopdevice removemappath removeorphanfinalizer removepod
-removepodsandbox removeprojectid removes removestalestate removestreams removevolumefromreportasattached removing rename renamed renaming
-rendered renegotiation renew renewdeadline renewed renewing renews renice reopen reopencontainerlog repair repaired repairing repairs
-repairtime repeat repeatable repeated repeats repel replace replaced replacedall replacedallinfo replacement replacement-is-down
-replacements replaces replacing replica replicas replicaset replicasets replicate replicated replication replicationcontroller replied reply
-repo repo/name repo_uri repopulate repoquery report reported reportedly reporter reporting reports repositories repository repository/tag
-represent representable representation represented request request-header request-header-client-ca-file request-not-sent request_method
-request_uri requested requestheader-client-ca-file requestid requestinfo requesting requestments requests requestwatchprogress requeue
-requeued requeueing requeuing require required requiredaffinityterms requiredantiaffinityterms
+reach reachable reached reaches reaching reacted reactor read read-only read-write read/write read_dfd read_servers read_timeout readable
+readcloser readdir reader readerat readers readindex readiness reading readint readlink readlooppeekfaillocked readme readmetaheaders
+readmitted readonly readonlyleasebased readonlyoption readonlyport readpage readpageandhwmsize readpemfile reads readv readverbs
+readwalnames readwrite readwriteoncepod ready ready-file readycondition readyz real real-time real_server realfifo reallocate really realm
+realms realpath realtime reap reaping reapplyhandling reason reasoncode reasons reassign rebalancing rebase rebinding reboot
+reboot-not-survived reboot-refused reboot-stops-service reboot_time rebooted rebooting reboots reboottime rebuild rebuilding recalculating
+recbytes receipt receive received receiver receives receiving recent recently recentlydeletedgvs reception recheck rechecking recipe
+recipient recipients reclaim reclaimvolume recognise recognised recognises recognizable recognize recognized recommend recommended
+recommendedpluginorder reconcile reconcile-protected reconcile-sync-loop-period reconciled reconciler reconcilestate reconciliation
+reconciling reconfigure reconnect reconnected reconnecting reconnection reconstruct reconstructed reconstructing reconstruction record
+record-damaged record-not-written record-version-unsupported record_h recorded recorder recording records recordsdir recover recoverable
+recovered recovered/added recovering recovers recovery recreate recreated recreating recreation recurring recursing recursive recursively
+recv recvfd recvmsg recyclable recycle recycled recycler recyclevolumeoperation recycling red redefined redirect redirecting redirection
+redirects redispatch reduce reducing redundancy redundant reenable reestablishstreamandresendbuffer reevaluate reexecute ref refcount refer
+reference referenced references referencing referer referral referred referrer referrers referring refers refine reflect reflector reformat
+reformatarray reformatobject refresh refresh-token refreshing refs refuse refused refuses refusing regard regenerating regex regex_stack
+regexp region regionality regions register registered registerflagcompletionfunc registergateway registering registerplugin registrar
+registration registrations registries registry registryburst registryconfiguration registrypullqps regresses regular regularly rehearsal
+rehearse reimport reinitializing reinstalled reject rejected rejecting rejection rejections rejects rejoin relabel related relationship
+relative relax relay release released released-volume-leaves releases releasesport releasing relevant reliable reliably relist relisting
+reload reloaded reloader reloading remain remainder remaining remains remap remapping remark remedy remembers remote remoteavailability
+remotecommand remotes remount remounting removal removal-leaves-even-members removal-of-last-machine remove remove-etcd-member-phase
+remove_chains remove_pod_interfaces removecontainer removed removedapis removedmember removeimage removeloopdevice removemappath
+removeorphanfinalizer removepod removepodsandbox removeprojectid removes removestalestate removestreams removevolumefromreportasattached
+removing rename renamed renaming rendered renegotiation renew renewal renewdeadline renewed renewing renews renice reopen reopencontainerlog
+reopening reordering repair repaired repairing repairs repairtime repeat repeatable repeated repeats repel repetitions replace replaced
+replacedall replacedallinfo replacement replacement-is-down replacement-not-ready replacements replaces replacing replica replicas
+replicaset replicasets replicate replicated replication replicationcontroller replied reply repo repo/name repo_uri repopulate repoquery
+report report-only reported reportedly reporter reporting reports repositories repository repository/tag represent representable
+representation represented reprieve req request request-header request-header-client-ca-file request-not-sent request-uri request/response
+request_method request_uri requested requestheader-client-ca-file requestid requestinfo requesting requestments requests
+requestwatchprogress requeue requeued requeueing requeuing require required requiredaffinityterms requiredantiaffinityterms
 requiredduringschedulingignoredduringexecution requireexplicitpolicy requirement requirements requires requiretty reregistering rerouted res
-res_ninit res_nsearch rescale rescaled rescheduling resending reservation reserve reserve_bytes reserved reserved-cpus reservedsystemcpus
-reserves reserving reset reset-failed resetdetachrequesttime resetfieldsfilterstrategy resetfieldsstrategy resets resetting resizable resize
-resized resizes resizestatus resizing resolution resolv resolv-conf resolve resolved resolver resolver-prefix resolver-ttl resolverconf
-resolvers resolves resolving resoruce resource resource's resource-agents resource-stickiness resource/name resource/subresource
-resourceanalyzer resourceattributes resourceclaim resourceclaims resourceclaimstatuses resourceclaimtemplate resourcediscoverymanager
-resourceexhausted resourcelock resourcemanager resourcemetric resourcenames resourcepoolstatusrequest resourcepoolstatusrequests
-resourceprefix resources resourcesizeestimator resourceslice resourceslices resourceversion resourceversionmatch respond responded
-responding responds response response-incomplete response-timed-out responseheaderwriter responses responsewriter responsive rest restart
-restart-not-survived restart-unfinished restartable restartallcontainers restartcount restarted restarting restartnode restarts restclient
-restful restmapper restmapping restoptions restore restore-incomplete restore-unfinished restored restorepod restorepodrequest restores
-restoring restrict_oom_score_adj restricted restrictions restricts result resulted results resume resumed resumes resuming resurrect resync
-resynccheckperiod resynced resyncing resyncperiod ret retain retained retaining retainkeys retried retries retrieve retrieved retrieving
-retry retry-after retryable retrying retryperiod retrywatcher return returned returning returns reuse reused reuses reusing rev
-reverification reverse reverseproxy revert revert-meta-page reverted reverting reverts review revision revisions revocationtime revoke
-revoke-permission revoke-role revoked revoking rewind rewrite rewrites rewriting rewritten rf-kill rfc rfs rhel right rights rise risk risks
-risky rlimit rlimit-nofile rm rnd rnd-nest ro robin role role-cannot-be-taken role-in-one-zone role-unused-when-hosted rolebinding roles
-roll rollback rollbackto rolled rolling rollingupdate rollout rollout-gate-not-met rollout-stopped rollouts rolls room root-ca-file
+res_ninit res_nsearch rescale rescaled rescheduling resend resending reservation reservations reserve reserve_bytes reserved reserved-cpus
+reservedsystemcpus reserves reserving reset reset-failed resetdetachrequesttime resetfieldsfilterstrategy resetfieldsstrategy resets
+resetting resizable resize resized resizes resizestatus resizing resolution resolv resolv-conf resolvable resolve resolved resolver
+resolver-prefix resolver-ttl resolverconf resolvers resolves resolving resoruce resource resource's resource-agents resource-stickiness
+resource/name resource/subresource resourceanalyzer resourceclaim resourceclaims resourceclaimstatuses resourceclaimtemplate
+resourcediscoverymanager resourceexhausted resourcelock resourcemanager resourcemetric resourcenames resourcepoolstatusrequest
+resourcepoolstatusrequests resourceprefix resourcequota resources resourcesizeestimator resourceslice resourceslices resourceversion
+resourceversionmatch resp respawn respond responded responder responders responding responds response response-incomplete response-timed-out
+responseheaderwriter responses responsewriter responsive rest restart restart-not-survived restart-unfinished restartable
+restartallcontainers restartcount restarted restarting restartnode restarts restclient restful restmapper restmapping restoptions restore
+restore-incomplete restore-unfinished restored restorepod restorepodrequest restores restoring restrict restrict-ifaces-bpf-fd
+restrict_oom_score_adj restricted restrictions restricts result resulted resulting results resume resumed resumes resuming resurrect resync
+resynccheckperiod resynced resyncing resyncperiod ret retain retained retaining retainkeys retention retest retrans retransmit retried
+retries retrieve retrieved retrieving retry retry-after retryable retrying retryperiod retrywatcher return returned returning returns
+reusable reuse reused reuses reusing rev revents reverification reverse reverseproxy revert revert-meta-page reverted reverting
+revertmetapagecommand reverts review revision revisions revocationtime revoke revoke-permission revoke-role revoked revoking rewind rewrite
+rewrites rewriting rewritten rf-kill rfc rfs rhel right rights ring ringid rise risk risks risky rlimit rlimit-nofile rlimit_nofile rlock rm
+rnd rnd-nest ro robin role role-cannot-be-taken role-in-one-zone role-unused-when-hosted rolebinding rolebindings roles roll rollback
+rollbackto rolled rolling rollingupdate rollout rollout-gate-not-met rollout-stopped rollouts rolls room root's root-ca-file
 root-filesystem-failed root-required root_path rootdir rootdirectory rootfs rootfs-diff rootfs-propagation roothash rootless
 rootlesscontrolplane rootpath roots rotate rotate-ca rotate-key rotated rotatekubeletservercertificate rotating rotation rotation-unfinished
-round round-trip round-tripper rounding roundrobin rounds roundtrip roundtripper route routecontroller routed router router-id-in-use
-router_id routers routes row rows rpc rpcbind rpm rr rrsig rs rsa rsc_defaults rses rshared rst rstatus rsync rule rule_files rules ruleset
-run run-directory-in-use runallsiblings runasnonroot runasuser runc runc-binary runc-systemd-cgroup rune runner running runningpod runonce
-runpodsandbox runprebindplugins runprobe runs runtime runtime-config runtime-only runtime-spec runtimeclass runtimeclass's runtimeconfig
-runtimeconfigresponse runtimehandler rununtilstdincloses runxfsquotacommand rv rw rx s saddr safe safely safety said salt same
-same-host-twice same-node same-zone sample sampler samples sampling san sanboxid sandbox sandbox_unknown sandboxer sandboxes sandboxexit
-sandboxid sanity sans sarif satisfied satisfy save saved saved-record-damaged saved-record-too-new savedcondition saves saving saw says sb
-sc scalar scale scaled scaling scan scanned scanning sched schedulable schedule scheduleanyway scheduled scheduler scheduler-enforced
-schedules scheduling schema schemaerror schemaitem schemas scheme scms scope scoper scopes score scored scores scoring scrape scrape_configs
-scraping scratch scratchdir script script-src script_user scripts scripts/generate-docs scripts/test scroll scsi scsi-subsystem search
-searched searching searchpath seats sec sec-fetch-site sec/c seccertificatecreatewithdata seccomp seccomp-profile seccompprofile second
-secondary secondarynodeip secondaryservicecidr seconds secret secret-based secret-missing secret-not-rewritten secretbox secretname
-secretplaceholder secrets secrets-not-encrypted secretswriter section sectionkind sections secure secure_path securely security
-securitydefinitionsitem sed see seed seek seek_data seek_hole seeker seem seems seen sees segment segmentation segments segoe seldom select
-selectable selected selectednode selecting selection selector selectors selects selectwalfiles self self-addressed self-signed selflink
-selfmatchnum selfsignedcertvalidity selinux selinux-enforcing selinuxcategoryrange semantic semantics semaphores semicolon semicolons semver
-send sender sending sendinitialevents sends sendsessionticket sendtargets sense sensitive sent sentence sentinel sep separate separated
-separately separator seq seq-nest sequence sequential serial serialise serializable serialization serialize serialized serializeimagepulls
-serializer serializers serializing serialnumber series serve serve_stale serve_stale_policy served servehttp server server's server-fin
-server-side server_name server_protocol servercertsans serverhello serverid serverkeyexchange servername servernames serverprotocols servers
-servertlsbootstrap serves servfail service service-account-issuer service-account-issuer-key-file service-account-jwks-uri
-service-account-max-token-expiration service-account-signing-endpoint service-account-signing-key-file service-accounts
-service-address-outside-pool service-in-use service-ips service-subnet-overlaps-host-cluster service-subnet-size service/connection
-service/method serviceable-by serviceaccount serviceaccountlister serviceaccountname serviceaccounts serviceaccounttoken
-serviceaccounttokengetter serviceaccountuid servicecidr servicecidrs servicedomainname serviceinfo serviceip serviceresolver services
-services-missing-after-reboot servicesubnet servicesubnets serving session sessions set set-aside set-default set_immutable setelementorder
+round round-trip round-tripper rounded rounding roundrobin rounds roundtrip roundtripper route routecontroller routed router
+router-id-in-use router_id routers routes routing row rows rpc rpcbind rpm rr rrsig rs rs_init_notifies rsa rsc_defaults rses rshared rst
+rst_stream rstatus rsync rtt rule rule_files rules ruleset run run-directory-in-use runallsiblings runasnonroot runasuser runc runc-binary
+runc-systemd-cgroup rune runlock runner running runningpod runonce runpodsandbox runprebindplugins runprobe runs runtime runtime's
+runtime-config runtime-only runtime-spec runtimeclass runtimeclass's runtimeconfig runtimeconfigresponse runtimehandler rununtilstdincloses
+runxfsquotacommand rv rw rwm rx rxbuf s saddr safe safely safety said salt same same-host-twice same-node same-socket same-zone sample
+sample-fetch sampler samples sampling san sanboxid sandbox sandbox_unknown sandboxer sandboxes sandboxexit sandboxid sanity sans sarif
+satisfied satisfy save saved saved-record-damaged saved-record-too-new savedcondition saves saving saw says sb sc scalar scale scaled
+scaling scan scanned scanning scgi scgi_buffer_size scgi_buffers scgi_busy_buffers_size scgi_cache sched schedulable schedule scheduleanyway
+scheduled scheduler scheduler-enforced schedules scheduling schema schemaerror schemaitem schemas scheme scms scope scope's scoper scopes
+score scored scores scoring scrape scrape_configs scraping scratch scratchdir screened script script-src script_security script_user scripts
+scripts/generate-docs scripts/test scroll scsi scsi-subsystem sctp sd-pam search searched searching searchpath seats sec sec-fetch-site
+sec/c seccertificatecreatewithdata seccomp seccomp-profile seccompprofile second secondary secondarynodeip secondaryservicecidr seconds
+secret secret-based secret-missing secret-not-rewritten secretbox secretname secretplaceholder secrets secrets-not-encrypted secretswriter
+section sectionkind sections secure secure_path securely security securitydefinitionsitem sed see seed seek seek_data seek_hole seeker seem
+seems seen sees segment segmentation segments segoe seldom select selectable selected selectednode selecting selection selector selectors
+selects selectwalfiles self self-addressed self-signed self/children selflink selfmatchnum selfsignedcertvalidity selfsubjectaccessreview
+selinux selinux-enforcing selinuxcategoryrange semantic semantics semaphores semicolon semicolons semver send sender sendfile sending
+sendinitialevents sendmsg sends sendsessionticket sendtargets sense sensible sensitive sent sentence sentinel sep separate separated
+separately separator seq seq-nest seq_id seqno sequence sequential serial serialise serializable serialization serialize serialized
+serializeimagepulls serializer serializers serializing serialnumber series serve serve_stale serve_stale_policy served servehttp server
+server's server-fin server-side server-state server/backend server_name server_protocol serverauth servercertificatekeyalgorithm
+servercertsans serverhello serverid serverkeyexchange servername servernames serverprotocols servers servertlsbootstrap serves servfail
+service service-account-issuer service-account-issuer-key-file service-account-jwks-uri service-account-max-token-expiration
+service-account-signing-endpoint service-account-signing-key-file service-accounts service-address-outside-pool service-controller
+service-in-use service-ips service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle
+service-subnet-overlaps-host-cluster service-subnet-size service/connection service/method service_dead serviceable-by serviceaccount
+serviceaccountlister serviceaccountname serviceaccounts serviceaccounttoken serviceaccounttokengetter serviceaccountuid servicecidr
+servicecidrs servicedomainname serviceinfo serviceip serviceresolver services services-missing-after-reboot servicesubnet servicesubnets
+serving session sessions sessrate set set-aside set-cluster set-default set_immutable setelementorder setemulationversion
 setemulationversionandmincompatibilityversion setenforce setenv setfallback setfallbackroots setkeepalive setkeepaliveperiod
-setownerreference setparent setpodallocation setpodlevelresources setpriv setrlimit sets setting setting-needs-other-version
-setting-owned-by-quorate setting-without-effect settings settings_max_concurrent_streams settype setup setuphugepages
-setvolumesmountedbynode setxattr seven several severed severity sh sha shadowed shall shard sharding share shared shared-cluster-name
-shared-endpoint shared-etcd-prefix shared-machine shared-pod-subnet shared-router-id sharedindexinformer sharedinformerfactory shares shed
-shell shift shim shims shm shop shop/web short short-lived shortcut shortens shorter shortest shortly should shouldkillallonexit shouldn't
-show show-join-command showed showhiddenmetricsforversion showing shown shows shrinks shuffle shuffling shut shutdown shutdown-sessions
-shutdown-watch-termination-grace-period shutdowngraceperiod shutdowngraceperiodbypodpriority shutdowngraceperiodcriticalpods shuts shutting
-side sideeffects sides sigkill sign signable signal signaling signals signature signature_algorithms signaturealgorithm signatures signed
-signer signername signernames signers signing signpod signs sigpanic sigterm silence silenced silences silent silentms simd similar simple
-simultaneously since single single-balancer single-etcd-endpoint single-machine-for-role single-node single-quoted single-stack single-zone
-singleflight singleprocessoomkill singular singularnameprovider sink site site-local sites situation six size sizebytes sizes skew skewms
-skip skipinstallation skipped skipping skips skopeo slash slashes slave sleep sleeping slice slices slit slot slow slow-start slower slowly
-slows slowstart small smaller smallest smd smtp snap snap/db snapshot snapshot-count snapshot-damaged snapshot-is-no-backup
-snapshot-key-unknown snapshot-nearly-full snapshot-needs-cluster snapshot-needs-keys snapshot-not-identified snapshot-of-another-cluster
-snapshot-too-large snapshot-unreadable snapshotinfo snapshots snapshotsharedlister snapshottable snapshotter snapshotting sni so
-so_reuseaddr so_reuseport soa socket socket-dir socket_dir socketpair sockets soft software solaris solo some somebody something soon sort
-sorted sorting sotypetonet source source-vip source_date_epoch sources sp space spaces span spare spawning spdy spdyroundtripper speak
-speaker speakers speaks spec special specific specifically specification specified specifier specifies specify specifying specs spilling
-spite spki splice split splits splitting spop sport spread spreadconstraint spreads square src srmount srv ss ssd ssh
-ssh-address-of-other-host ssh-connection-failed ssh-connection-lost ssh-copy-id ssh-keygen ssh-login-refused ssh-port-closed
-ssh-socket-folder-not-private ssh_config sshd sshport sshprivatekeyfile sshusername ssl ssl_get stability stable stack stacked stacks stage
-stages staging stagingdir stale stale-node stall stalled stamp standalone standard standby standing stands start start/end startcontainer
-started startedat startindex starting starts starttransientunit startup startup_timeout starved stat stat'ing stat_of stat_t state
-state-not-migrated state_of statechange statedata stateful statefulset statefulset-style statefulsets statement stateroot states statfs
-statfs_t static static-rr static_ipaddress static_routes static_rules staticauditlog staticmanifestsdiraccessor staticpodspec staticpodspecs
-staticworkers stating statistics stats statspage statted statues status status-file-not-written status_code statuses statusupdateneeded
-statusz statx stay staying stays stderr stderrpipe stdin stdinpipe stdio stdout stdoutpipe step stepcount stepped steps steps-failed
-steptitle sticky still stm stonith-enabled stop stopch stopcontainer stopmonitors stopped stopping stoppodsandbox stops storage storageclass
-storageclasses storageclassname storageobjectcounttracker storageversionmigrator store stored storedpem storedversion storeelement
-storeobjectupdate stores storesessionticket storing storm strategic strategies strategy stray-manifest stream streamcontainers
-streamcontainerstats streamer streamid streamimages streaming streampodsandboxes streampodsandboxmetrics streampodsandboxstats streams
-stress strict strict-transport-security-directives strict_mode strictly string strings stringsvalue stripversionencoder strongly struct
-structs structural structure structured structures stub style-src sub sub-system subbucket subcommand subcommands subdecision subdir
-subdirective subdomain subexpressions subfields subgids subject subjectaccessreview subjectaltname subjectaltnames subjectpublickey subjects
-subjectuniqueid submatch subnet subnet-has-host-bits subnets subnets-overlap subordinate subpath subprotocol subrequest subrequests
-subresource subresources subscribed subscriber subscribing subscript subscription subsequent subset substream substring subsystem subsystems
-subtree subuids subvolume succeed succeeded succeeds succeeeded success success/failed successful successfully successor such sudo
-sudo-needs-terminal sudo-refused sudouser sufficient suffix suggested suggestion suitable suite suites suits sum summary sums superblock
-supplementalgroupspolicy supplementary_addresses_in_ssl_keys supplied supply support supported supporting supportquotas supports
-supportsquotas supposed sure surge survive survived survives suspend suspend/resume suspended suspendedms suspiciously sv svc svm swagger
-swap swapoff switch switched switches switching symbolic symlink symlinks sync syncall syncallinfo syncbase syncclaim synced syncer syncfn
-syncfs synchronization synchronize synchronized synchronizing synchronously syncing syncinterval syncknownpods syncloop syncnamespace
+setownerreference setparent setpodallocation setpodlevelresources setpriv setrlimit sets settimeout setting setting-needs-other-version
+setting-owned-by-quorate setting-without-effect settings settings_max_concurrent_streams settingstimeoutms settype setuid setup
+setuphugepages setvolumesmountedbynode setxattr seven several severed severity sh sha shadowed shall shard sharding share shared
+shared-cluster-name shared-endpoint shared-etcd-prefix shared-machine shared-pod-subnet shared-router-id sharedindexinformer
+sharedinformerfactory shares shed shell shift shim shims shm shmtx shop shop/web short short-lived shortcut shortens shorter shortest
+shortly should shouldkillallonexit shouldn't show show-join-command show-legends showed showhiddenmetricsforversion showing shown shows
+shrinks shuffle shuffling shut shutdown shutdown-sessions shutdown-watch-termination-grace-period shutdowngraceperiod
+shutdowngraceperiodbypodpriority shutdowngraceperiodcriticalpods shuts shutting sid side sidecarcontainers sideeffects sides sig_block
+sig_ign sig_setmask sigchld sighup sigkill sign signable signal signal_fd signaling signals signature signature_algorithms
+signaturealgorithm signatures signed signer signername signernames signers signing signpod signs sigpanic sigterm siit silence silenced
+silences silent silentms simd similar simple simultaneous simultaneously since single single-balancer single-etcd-endpoint
+single-machine-for-role single-node single-quoted single-stack single-zone singleflight singleprocessoomkill singular singularnameprovider
+sink sinks site site-local sites situation six size sizebytes sized sizes skb skew skewms skip skipinstallation skipped skipping skips
+skopeo slab slash slashes slave sleep sleeping slice slices slit slot slow slow-start slower slowly slows slowstart smack smack/cipso small
+smaller smallest smbios smd smtp smtp_alert smtp_alert_checker smtp_alert_vrrp smtp_check snap snap/db snapshot snapshot-count
+snapshot-damaged snapshot-is-no-backup snapshot-key-unknown snapshot-nearly-full snapshot-needs-cluster snapshot-needs-keys
+snapshot-not-identified snapshot-of-another-cluster snapshot-too-large snapshot-unreadable snapshotinfo snapshots snapshotsharedlister
+snapshottable snapshotter snapshotting sni snmp snmp_name snprintf so so_keepalive so_linger so_mark so_rcvbuf so_reuseaddr so_reuseport
+so_sndbuf soa socat sockaddr socket socket-dir socket_dead socket_dir socketpair sockets sockpool soft soft-stop software solaris solo some
+somebody something soon sooner sorry sorry_server sort sorted sorting sotypetonet source source-vip source_date_epoch sources sp space
+spaces span spans spare spawning spdy spdyroundtripper speak speaker speakers speaks spec special specific specifically specification
+specified specifier specifiers specifies specify specifying specs spent spilling spite spki splice splicing split splits splitting spoe
+spoe-agent spoe-group spoe-message spop sport spread spreadconstraint spreads sprintf square src srmount srv srv_admin_state srv_agent_state
+srv_check_health srv_check_result srv_check_state srv_check_status srv_f_forced_id srv_fqdn srv_iweight srv_op_state srv_port srv_uweight ss
+ssd ssh ssh-address-of-other-host ssh-connection-failed ssh-connection-lost ssh-copy-id ssh-keygen ssh-login-refused ssh-port-closed
+ssh-socket-folder-not-private ssh_config sshd sshport sshprivatekeyfile sshusername ssi ssl ssl-max-ver ssl-min-ver ssl-provider ssl/tls
+ssl_certificate ssl_certificate_key ssl_get ssl_ocsp_responder ssl_read ssl_sendfile ssl_stapling ssl_verify_client ssl_write
+ssl_write_early_data sslrate ssthresh stability stable stack stacked stacks stage stages stagetitle staging stagingdir stale stale-node
+staleness stall stalled stamp stand standalone standard standarderrorfiledescriptorname standarderrorfiletotruncate standby standbys
+standing stands start start/end start/stop startcontainer started startedat startindex starting starts starttransientunit startup
+startup_timeout starved stat stat'ing stat_of stat_t state state-not-migrated statechange statedata stateful statefulset statefulset-style
+statefulsets statement stateroot states statfs statfs_t static static-rr static_ipaddress static_routes static_rules staticauditlog
+staticmanifestsdiraccessor staticpodspec staticpodspecs staticworkers stating statistics stats statspage statted statues status status-code
+status-file-not-written status_code statuses statusupdateneeded statusz statx stay stayed staying stays stbl stco stderr stderrpipe stdin
+stding stdinpipe stdio stdout stdoutpipe step stepcount stepped steps steps-failed steptitle stick stick-table sticky still stm
+stonith-enabled stop stopch stopcontainer stopmonitors stopped stopping stoppodsandbox stops storage storageclass storageclasses
+storageclassname storageobjectcounttracker storageversionmigrator store stored storedpem storedversion storeelement storeobjectupdate stores
+storesessionticket storing storm strategic strategies strategy stray-manifest stream streamcontainers streamcontainerstats streamer streamid
+streamimages streaming streampodsandboxes streampodsandboxmetrics streampodsandboxstats streams streams_limit stress strict
+strict-transport-security-directives strict_mode strictly string strings stringsvalue stripversionencoder strongly struct structs structural
+structure structured structures stsc stsd stss stsz stts stub style style-src sub sub-system subbucket subcommand subcommands subdecision
+subdir subdirective subdomain subexpressions subfields subgids subject subjectaccessreview subjectalternativenames subjectaltname
+subjectaltnames subjectpublickey subjects subjectuniqueid submatch submitted subnet subnet-has-host-bits subnets subnets-overlap subordinate
+subpath subprotocol subrequest subrequests subresource subresources subscribe subscribed subscriber subscribing subscript subscription
+subsequent subset substream substring subsystem subsystems subtree subuids subvolume succeed succeeded succeeds succeeeded success
+success/failed successful successfully successor such sudo sudo-needs-terminal sudo-refused sudouser sufficient suffix suggested suggestion
+suggests suitable suite suites suits sum summary sums superblock superset supplementalgroupspolicy supplementary
+supplementary_addresses_in_ssl_keys supplied supply support supported supporting supportquotas supports supportsquotas supposed suppressing
+sure surge survive survived survives suspend suspend/resume suspended suspendedms suspiciously svc svm swagger swap swap_dead swapoff switch
+switched switches switching symbol symbolic symlink symlinks syn sync syncall syncallinfo syncbase syncclaim syncd synced syncer syncfn
+syncfs synchronization synchronize synchronized synchronizing synchronously syncid syncing syncinterval syncknownpods syncloop syncnamespace
 syncnodes syncnodestatus syncone syncperiod syncpod syncproxyrules syncstreamrecursive syncterminatedpod syncterminatingpod
-syncterminatingruntimepod synctrack syncupdates syntax sys syscall sysctl sysctls sysfs system systemcgroups systemctl systemd
-systemd-escape systemd-inhibit systemd-logind systemd-nspawn systemd-resolved systemd-run systemd-timesyncd systemd/journal systemreserved
-systemreservedcgroup systems t tab table tableconvertor tableoptions tables tabular tag tags tail taint tainted tainteffects
-taintevictioncontroller taints tainttoleration take take-back-failed takefullcores takefullnumanodes takefullsockets takefulluncore taken
-taken-back takeover takeover-obstacle takeover-refused takeover-unfinished takepartialuncore takeremainingcpus takes taking taking-back talk
-talos tar tarfs target target_version targeted targetlabel targetport targetportal targets targetwwns tarpit task task-service taskexit
-taskoom tasks tbs tc tcp tcp-check tcp-probe tcp-ut tcp_check tcpdump tcpka te team teardown tearing tee tell tells temp template
-temporarily temporary ten tenth tenures term terminal terminate terminated terminatedat terminatepod terminates terminating terminatingat
-termination termination-log terms test test-objects-rejected testbin tested testing tests text text/css text/html text/javascript text/plain
-textual than that thaw thawed thawing the their theirs them themselves then there therefore these they they're thin thing things third this
-those thread threads threadsafemap three threshold thresholds throttle throttled throttling through throw throwing throws tick ticket ticks
-ties till time time-elapsed timed timedatectl timedworkerqueue timeline timelines timeout timeout_ms timeoutms timeouts timer timers times
-timestamp timestamps timetolive timezone timing timingratiohistogramvec title tls tls-handshake-failed tls-max-version tls-min-version
-tls-server-name tlsbootstraptoken tlsclientconfig tlsconfig tmp tmpfs to todo together token token-id token-secret token_endpoint
-tokencleaner tokenfile tokenmanager tokenrequest tokens told tolerate tolerated tolerates tolerating toleration tolerations
-tolerationseconds tombstone toml tone too too-few-balancers too-few-balancers-stay too-many-balancers took tool tools top top-level topic
-topolgy topologies topology topology-aware topologyawarehints topologyhint topologyhints topologykey topologymanager topologymanagerpolicy
-topologymanagerscope topologyspreadconstraints torn tos total totalbytes totals totalwidth totem touch touching tounstructured tr trace
-trace/breakpoint traced tracer traces tracing tracing-config-file track track_bfd track_file track_group track_interface track_process
-track_script tracked tracked_since trackedauthconfig trackedsince tracker tracking tracks traffic trailer trailing trange transaction
-transcode transcript transfer transfer-encoding transferee transferred transferring transfers transform transformer transformers
-transforming transient transition transitioned transitions transits translate translated translating translation translator transmit
-transparent transport transports trap traverse treat treated treating tree tried tries trigger triggered triggering trimming trimzone
-tripper true truncate truncated truncating truncation trunk trust trusted trusts try try-restart trydeliver trying ts ttl ttrpc tty tunnel
-tunneling tunnelinghandler tunnels turn turned turning turns tweaked twice two two-way two_node tx txid txn txt type type/flags
-typeconverter typed typedsets typemeta typeof types typeurl typically typing typographic ubuntu udp udp_session_tracking uds ui uid uid/gid
-uids uidtonode uint umask umount un-introspectable unable unadaptable unadvertised uname unanswered unapplied unary unattached
-unauthenticated unauthorized unavailability unavailable unavailablepods unbind unbinding unblackholed unbound unbuffered uncertain unchained
-unchanged unclean unclosed uncommittable uncommitted uncompressed unconditional unconfigured uncordon uncordoned uncore uncounted undecided
-undecodable undefined under underflow underlying underscore underscores understand undesired undo undone unencrypted unequal unescape
-unexamined unexpected unexpected-error unexpected-step-error unexpectedly unexported unfiltered unfinished unfinishedkeys unflushed
-unformatted unfreed unhandled unhealthy unhealthydevices unicast unicast_peer unicast_src_ip unicode unidentified unified
-uniformresourceidentifier unimplemented uninitialized uninstall uninstalled uninstalling uninterpreted union uniondeprecated unions
-uniontransformers unique uniqueitems uniquestringsvalue uniqueurls uniquevolumename unissued unit units unitstate unix unixs unknown
-unknown-cluster unknown-command unknown-doctor-rule unknown-fault unknown-field unknown-flag unknown-kubernetes-version unknown-machine
-unknown-problem-code unknown-value unknown-zone unknown/unsupported unknowncount unknownversioninteroperabilityproxy unless unlink unlock
-unlock/close unlocked unlockpt unlockwhileprocessing unmanaged unmap unmapdevice unmapvolume unmarshal unmarshalany unmarshalcbor
-unmarshaling unmarshaljson unmarshall unmarshalled unmarshalling unmask unmatch unmatched unmet unmodified unmodifyed unmount unmounted
-unmounter unmounting unnamed unnecessarily unnecessary unneeded unnoticed unoffered unoptimized unpack unpacked unpacker unpacking unpacks
-unparsable unparseable unpaused unprepare unprepared unpreparing unprivileged unprivileged_icmp unprivileged_port unpromotable unprovencap
-unquote unreachable unreachabletaint unreachabletoleration unread unreadable unreadable-cluster-file unreadable-referenced-file unready
-unreasonably unrecognised unrecognized unrecorded-set-aside unreferenced unregistered unregistering unregisterplugin unrelated unrequested
-unreserve unreserved unreserving unresolved unresponsive unresponsiveness unsafe unsaferange unschedulable unschedulableentities unscheduled
-unseen unset unsettable unshare unsigned unspecified unstable unstructured unstructuredlist unsuccessful unsupported unsupporter unsynced
-untar unterminated untested until untilwithoutretry untilwithsync untolerated untrusted untyped unusable unusable-address
-unusable-control-plane-setting unusable-etcd-setting unused unused-balancer-role unversioned unwanted unwatned unwrap unwrapping up
-up-to-date update update-grub update-needs-majority updateclaimstatuswithevent updatecontainerresources updated updatedat updatefn
+syncterminatingruntimepod synctrack syncupdates syntax sys syscall sysctl sysctls sysfs syslog syspath system systemcgroups systemctl
+systemd systemd's systemd-escape systemd-inhibit systemd-logind systemd-nspawn systemd-oomd systemd-resolved systemd-run systemd-timesyncd
+systemd/journal systemd_alias systemd_ready systemreserved systemreservedcgroup systems t t-e tab table tableconvertor tableoptions tables
+tabular tag tagged tags tail taint tainted tainteffects taintevictioncontroller taints tainttoleration take take-back-failed takefullcores
+takefullnumanodes takefullsockets takefulluncore taken taken-back takeover takeover-obstacle takeover-refused takeover-unfinished
+takepartialuncore takeremainingcpus takes taking taking-back talk talos tar target target_version targeted targetlabel targetpod targetport
+targetportal targets targetwwns tarpit task task-service taskexit tasklet taskoom tasks tbs tc tcp tcp-check tcp-probe tcp-request
+tcp-response tcp-ut tcp/http tcp_check tcp_defer_accept tcp_fastopen tcp_keepcnt tcp_keepidle tcp_keepintvl tcp_nodelay tcpchk tcpdump
+tcpfin tcpka te team teardown tearing tee tell tells temp template templates temporarily temporary ten tenth tenures term terminal terminate
+terminated terminatedat terminatepod terminates terminating terminatingat termination termination-log terms test test-objects-rejected
+testbin tested testing tests testshutdown text text/css text/html text/javascript text/plain textual than that thaw thawed thawing the their
+theirs them themselves then there therefore these they they're thin thing things third this those thread thread-groups thread_cancel threads
+threadsafemap three threshold thresholds throttle throttled throttling through throw throwing throws thu thus tick ticket tickets ticks
+tidying ties till time time-elapsed time-out time-to-sample timed timedatectl timedworkerqueue timeline timelines timeout timeout_ms
+timeoutms timeoutname timeouts timer timer_dead timerfd timers times timestamp timestamping timestamps timetolive timezone timing
+timingratiohistogramvec title tkhd tls tls-handshake-failed tls-max-version tls-min-version tls-server-name tlsbootstraptoken
+tlsclientconfig tlsconfig tlsext tlsminversion tlsnextproto tmp tmpfs to todo together token token-id token-secret token_endpoint
+token_memb_entries tokencleaner tokenfile tokenmanager tokenrequest tokens told tolerate tolerated tolerates tolerating toleration
+tolerations tolerationseconds tombstone toml tone too too-few-balancers too-few-balancers-stay too-few-ready-replicas too-many-balancers
+took tool tools top top-level topic topolgy topologies topology topology-aware topologyawarehints topologyhint topologyhints topologykey
+topologymanager topologymanagerpolicy topologymanagerscope topologyspreadconstraints torn tos total total-max-size totalbytes totals
+totalwidth totem totemip_parse totemknet totempg_mcast touch touching tounstructured tproxy tr trace trace/breakpoint traced tracer traces
+tracing tracing-config-file track track-sc track_bfd track_file track_group track_interface track_process track_script tracked tracked_since
+trackedauthconfig trackedsince tracker tracking tracks traffic trailer trailers trailing trak trange transaction transcode transcript
+transfer transfer-encoding transferee transferred transferring transfers transform transformer transformers transforming transient
+transition transitioned transitions transits translate translated translating translation translator transmission transmit transparent
+transport transports trap trash traverse treat treated treating tree tried tries trigger triggered triggering trimming trimzone tripper
+trivial true truncate truncated truncating truncation trunk trust trusted trusts try try-restart trydeliver trying ts tsig ttl ttl/hl
+ttl/hoplimit ttls ttrpc tty tunables tunnel tunnel-id tunneled tunneling tunnelinghandler tunnels turn turned turning turns tweaked twice
+two two-way two_node tx txid txn txt type type/flags typeconverter typed typedsets typemeta typeof types typeurl typically typing
+typographic u ubuntu ucast udev udp udp/ip udp_check udp_session_tracking udpu uds ui uid uid/gid uid_refs uidgid uidrange uids uidtonode
+uint ulimit-n umask ummounting umount un-introspectable un-refusable unable unactuated unadaptable unadvertised uname unanswered unapplied
+unary unass unassigned unattached unauthenticated unauthorized unavailability unavailable unavailablepods unbind unbinding unblackholed
+unblock unblocking unbound unbounded unbuffered uncertain unchained unchanged unclean unclosed uncommittable uncommitted uncompressed
+unconditional unconfigured uncordon uncordoned uncore uncounted undecided undecodable undefined under underflow underlying underscore
+underscores understand undesired undo undone unencrypted unequal unescape unexamined unexpected unexpected-error unexpected-step-error
+unexpectedly unexported unfiltered unfinished unfinishedkeys unflushed unformatted unfreed ungranted unhandled unhealthy unhealthydevices
+unicast unicast_peer unicast_src unicast_src_ip unicode unidentified unified uniformresourceidentifier unimplemented uninitialized uninstall
+uninstalled uninstalling uninterpreted union uniondeprecated unions uniontransformers unique unique-id-header uniqueitems uniquestringsvalue
+uniqueurls uniquevolumename unissued unit unit's unit_loaded unit_stub units unitstate unix unixs unknown unknown-cluster unknown-command
+unknown-doctor-rule unknown-fault unknown-field unknown-flag unknown-kubernetes-version unknown-machine unknown-problem-code unknown-value
+unknown-zone unknown/unsupported unknowncount unknownversioninteroperabilityproxy unlabeled unless unlink unlock unlock/close unlocked
+unlockpt unlockwhileprocessing unmanaged unmap unmapdevice unmapvolume unmarshal unmarshalany unmarshalcbor unmarshaling unmarshaljson
+unmarshall unmarshalled unmarshalling unmask unmatch unmatched unmet unmodified unmodifyed unmount unmounted unmounter unmounting unnamed
+unnecessarily unnecessary unneeded unnoticed unoffered unoptimized unpack unpacked unpacker unpacking unpacks unparsable unparseable
+unpaused unprepare unprepared unpreparing unprivileged unprivileged_icmp unprivileged_port unpromotable unprovencap unquote unreachable
+unreachabletaint unreachabletoleration unread unreadable unreadable-cluster-file unreadable-referenced-file unready unreasonably
+unrecognised unrecognized unrecorded-set-aside unrecoverable unreferenced unregistered unregistering unregisterplugin unrelated unrequested
+unreserve unreserved unreserving unresolved unresponsive unresponsiveness unsafe unsaferange unschedulable unschedulableentities
+unschedulablepods unscheduled unseen unset unsettable unshare unsigned unsolicited unspecified unstable unstoppable unstructured
+unstructuredlist unsuccessful unsupported unsupporter unsynced untar unterminated untested until untilwithoutretry untilwithsync untolerated
+untrusted untyped unusable unusable-address unusable-control-plane-setting unusable-etcd-setting unused unused-balancer-role
+unverifieduserannotations unversioned unwanted unwatned unwrap unwrapping up up-to-date up/down update update-grub update-needs-majority
+updateclaimstatuswithevent updateclient updatecontainer updatecontainerresources updated updatedat updatefn updatefunc
 updateloadbalancerhosts updatenodestatuses updatenodestatusfornode updateop updateplan updatepod updatepodcontainerresources
 updatepodsandboxresources updateruntimeconfig updates updatesnapshot updatestatusinternal updatestrategy updatevolumephasewithevent updating
 upgrade upgrade-back-to-newer-version upgrade-nothing-newer upgrade-removes-objects upgrade-skips-version upgrade-to-older-version
 upgradeawareproxy upgraded upgradeplan upgrades upgradetransport upgrading upload upload-certs upload-config upload-incomplete uploaded
 uploading uploads upon upper uppercamelcase upperdir upstream upstream_dns_servers uptime uptime_ms urgent uri uribaseid url url_param urls
-urlsvalue us usable usage usages use use-service use_pid_dir used user user-agent user-extra user-facing user-visible usergroups userid
-userinfo username username/password usernamespaces usernamespacesenabled userns users uservalidationcondition uses usesvirtualip using
-usually utc utctime util-linux util/mount util/subpath utility utilityvm utilization utime utimesnanoat uuid uvm's v va vac val valid
-validate validated validatefirstline validateinitialization validateresolvedaddr validates validating validatingadmissionpolicies
-validatingadmissionpolicy validatingadmissionpolicybinding validatingadmissionpolicybindings validatingwebhookconfiguration validation
-validationcondition validations validator validity validto vals valsliceupdate value value-out-of-range valueexpression valuefrom values
-valuesfiles vanish vanished var variable variables variant variation varint vars vec vendor ver verb verbose verbosity verbs verdict
-verdicts verification verified verifier verifiers verifies verify verify-only verifyhost verifyhostname verifying verifyvolumesareattached
-verity versa version version's version-in-file-differs version-is-pinned version-not-in-bundle version/kind versioned versioning
-versionresponse versions vertex very vhd vhds vhdx via vice victim victims view viewed viewhookhelper views violate violated violates
-violation violations vip virtual virtual-ip virtual-ip-duplicated virtual-ip-in-several-subnets virtual-ip-in-use virtual-ip-manager-in-use
+urlsvalue us usable usage usages use use-server use-service use_backend use_pid_dir use_vmac usec usecs used useful user user-agent
+user-extra user-facing user-visible user/group usergroups userid userinfo userlist username username/password usernamespaces
+usernamespacesenabled userns users userspace uservalidationcondition uses usesrc usesvirtualip using usually utc utctime utf util-linux
+util/mount util/subpath utility utilityvm utilization utime utimesnanoat uts uuid uvm's uwsgi uwsgi_buffer_size uwsgi_buffers
+uwsgi_busy_buffers_size uwsgi_cache v va vac val valid validate validated validatefirstline validateinitialization validateresolvedaddr
+validates validating validatingadmissionpolicies validatingadmissionpolicy validatingadmissionpolicybinding
+validatingadmissionpolicybindings validatingwebhookconfiguration validation validationcondition validations validator validity validto vals
+valsliceupdate value value-out-of-range valueexpression valuefrom values valuesfiles vanish vanished var variable variables variant
+variation varint various varlink vars vary vec vector vendor ver verb verbose verbosity verbs verdict verdicts verification verified
+verifier verifiers verifies verify verify-only verifyhost verifyhostname verifying verifyvolumesareattached verity versa version version's
+version-in-file-differs version-is-pinned version-not-in-bundle version/kind versioned versioning versionresponse versions vertex very vhd
+vhds vhdx via vice victim victims view viewed viewhookhelper views violate violated violates violation violations vip vip/evip vips virsh
+virtual virtual-ip virtual-ip-duplicated virtual-ip-in-several-subnets virtual-ip-in-use virtual-ip-manager-in-use
 virtual-ip-on-wrong-machine virtual-ip-outside-subnet virtual-ip-restricted virtual-ip-unassigned virtual-ip-without-balancer
-virtual_ipaddress virtual_ipaddress_excluded virtual_router_id virtual_routes virtual_rules virtual_server virtual_server_group virtualip
-virtualrouterid visible visit vm vm's vm/overcommit_memory vm/panic_on_oom vmodule volatile volume volume-leaves-with-node volume-subpaths
-volume/util/hostutil volume_mount_group volumeattachment volumeattachments volumeattributesclass volumeattributesclassname volumebindingargs
-volumebindingmode volumecache volumedevices volumegidvalue volumehost volumelimit volumemapname volumemode volumemount volumemounts
-volumename volumepath volumeplugin volumes volumesareattached volumespec volumespectomounter volumestoreportasattached volumeusage vote
-voter voters votes voting vrrp vrrp_garp_lower_prio_repeat vrrp_garp_master_refresh vrrp_higher_prio_send_advert vrrp_instance vrrp_no_swap
-vrrp_priority vrrp_script vrrp_strict vrrp_track_file vrrp_track_process vs vsock vsocket vspherevolume vxlan w-old w/o wait
-wait-control-plane waitdelay waited waitforfirstconsumer waitid waiting waits wal wal-dir walk walking walpb want wanted wants
-wantsdrainednotification warn warn-date warning warnings was was_mounted_by wasm wasn't watch watch-cache-size watch-list watchcache
-watchdog watched watchembeddedencoder watchencoder watcher watcher's watchers watches watchid watching watchlist watchpods watchresources
-watchstream water way wc we weak web web-daemon webhook webhook's webhook-blocks-itself webhooks webname webservice websocket websockets
-week weight well well-known went were weren't what whatever when whence whenever whenunsatisfiable where whether which while whitelist
-whiteout whitespace who whoever whole whose why wide wide-area widen width wildcard wildcards will win wincat window windows windows-layer
-windowsdiff windowslcowdiff windsr winoverlay wins wiped wire wiretype wish with withactive withadditionalprintercolumns withaddresses
-withallocatedresourcesstatus withallof withallowedtopologies withanyof withauditannotations withcapacity withclaims withclusterroleselectors
-withcompositepodgrouptemplates withconditions withconfig withconstraints withconsumescounters withcontainers withcontainerstatuses
-withcurrentmetrics withderivedattributes withdevices withdrivers withegress withendpoints withenv withenvfrom withephemeralcontainers
-withephemeralcontainerstatuses withevictionresponders withexcluderesourcerules withexpressionwarnings withfirstavailable withfornodes
-withforzones withfrom withhealthconditions withheld withhostaliases withhostips withhttpheaders withimagepullsecrets withimages within
-withingress withinitcontainers withinitcontainerstatuses withitems withlimits withlogging withmapping withmatchconditions
-withmatchexpressions withmatchfields withmatchlabelexpressions withmetrics withmkfs withmutations withnodeallocatableresourceclaimstatuses
-withnodeselectorterms withnonresourcerules withnotreadyaddresses withoneof withonpodconditions withoptions without withoverhead
-withownerreferences withpartitionsummary withpaths withpodgroups withpodgrouptemplates withpodips withpolicies withpools withports
+virtual_ipaddress virtual_ipaddress_excluded virtual_router_id virtual_routes virtual_rules virtual_server virtual_server_group virtualhost
+virtualip virtualrouterid visible visit vm vm's vm/overcommit_memory vm/panic_on_oom vmac vmac_xmit_base vmacs vmodule volatile volume
+volume-leaves-with-node volume-not-released volume-not-restored volume-subpaths volume/util/hostutil volume_mount_group volumeattachment
+volumeattachments volumeattributesclass volumeattributesclassname volumebindingargs volumebindingmode volumecache volumedeleted
+volumedevices volumegidvalue volumehost volumelimit volumemapname volumemode volumemount volumemounts volumename volumepath volumeplugin
+volumes volumesareattached volumespec volumespectomounter volumestoreportasattached volumeusage vote voter voters votes voting vport vrf
+vrid vrrp vrrp_garp_interval vrrp_garp_lower_prio_repeat vrrp_garp_master_refresh vrrp_garp_master_refresh_repeat vrrp_garp_master_repeat
+vrrp_gna_interval vrrp_higher_prio_send_advert vrrp_instance vrrp_no_swap vrrp_priority vrrp_rx_bufs_multiplier vrrp_rx_bufs_policy
+vrrp_script vrrp_startup_delay vrrp_strict vrrp_track_file vrrp_track_process vs vsock vsocket vspherevolume vxlan w w-old w/o wait
+wait-control-plane wait_for_all waitdelay waited waitforattachandmount waitforfirstconsumer waitid waiting waitpid waits wake waking wal
+wal-dir walk walking walpb want want_splice wanted wants wantsdrainednotification wantstate warmup warn warn-date warning warningdata
+warnings was was_mounted_by wasm wasn't watch watch-cache-size watch-list watchcache watchdog watched watchembeddedencoder watchencoder
+watcher watcher's watchers watches watchid watching watchlist watchpods watchresources watchstream water way wc wd we we'll weak web
+web-daemon webhook webhook's webhook-blocks-itself webhooks webservice websocket websockets week weight weighted weights weird well
+well-known went were weren't wfa what whatever when whence whenever whenunsatisfiable where whether which while whitelist whiteout
+whitespace who whoever whole whose why wide wide-area widen width wildcard wildcards will win wincat window window_update windows
+windows-layer windowsdiff windowslcowdiff windsr winoverlay wins wiped wire wiretype wish with withactive withadditionalprintercolumns
+withaddresses withallocatedresourcesstatus withallof withallowedtopologies withanyof withapplicationbaseline withauditannotations
+withcapacity withclaims withclusterroleselectors withcompositepodgrouptemplates withconditions withconfig withconstraints
+withconsumescounters withcontainers withcontainerstatuses withcurrentmetrics withderivedattributes withdevices withdialer withdrivers
+withegress withendpoints withenv withenvfrom withephemeralcontainers withephemeralcontainerstatuses withevictionresponders
+withexcluderesourcerules withexpressionwarnings withfirstavailable withfornodes withforzones withfrom withhealthconditions withheld
+withhostaliases withhostips withhttpheaders withimagepullsecrets withimages within withingress withinitcontainers withinitcontainerstatuses
+withitems withlaterefusal withlimits withlogging withmapping withmatchconditions withmatchexpressions withmatchfields
+withmatchlabelexpressions withmetrics withmkfs withmutations withnodeallocatableresourceclaimstatuses withnodeselectorterms
+withnonresourcerules withnotreadyaddresses withoneof withonpodconditions withoptions without withoutquorum withoverhead withownerreferences
+withpartitionsummary withpaths withpodgrouptemplates withpodips withpolicies withpools withports
 withpreferredduringschedulingignoredduringexecution withreadinessgates withrequesters withrequestmappings withrequests
 withrequiredduringschedulingignoredduringexecution withreservedfor withresizepolicy withresourceclaims withresourceclaimstatuses
 withresourcerules withresources withresponders withrestartpolicyrules withresults withrules withruntimehandlers withschedulinggates
 withsecrets withselectablefields withselectors withsharedcounters withsources withstoragehealth withstorageversions withsubjects withsubsets
-withsysctls withtaints withtargetresponders withticker withtls withto withtokenrequests withtolerations withtopology
+withsysctls withtaints withtarget withtargetresponders withticker withtls withto withtokenrequests withtolerations withtopology
 withtopologyspreadconstraints withvalidations withvariables withversions withvolumeclaimtemplates withvolumedevices withvolumehealth
-withvolumemounts withvolumes withvolumesattached withwebhooks witness won't word words work workdir worker worker-left-out workerprofiles
-workers workestimator working workload workloads works world worse worse-than-before worst worstms worth would wouldn't wrap wraparound
-wrapped wrappedparam wrapping writable write write-only writeat writeendsstream writeframer writeheader writemeta writepage writer writes
-writes-blocked writescheduler writestream writeto writing written wrong wrong-type wrote wwids wwn x x-amz-date x-amz-security-token
+withvolumemounts withvolumes withvolumesattached withwebhooks witness woken won't word words work workdir worker worker-left-out
+worker_connections worker_cpu_affinity workerdisruptionpercent workerprofiles workers workestimator working workload workloadcontrolledswap
+workloads works world worse worse-than-before worseservers worst worstms worth would wouldn't wrap wraparound wrapped wrappedparam wrapping
+writable write write-only writeat writeendsstream writeframer writeheader writemeta writepage writer writes writes-blocked writescheduler
+writestream writeto writev writing written wrong wrong-type wrote wut wwids wwn x x-amz-date x-amz-security-token
 x-kubernetes-group-version-kind x-kubernetes-int-or-string x-kubernetes-list-type x-kubernetes-preserve-unknown-fields
-x-kubernetes-validations x-remote-group x-remote-uid x-remote-user xargs xattr xattrs xenix xfs xfs_growfs xfs_quota xintorstring xml xz y
-yaml yaml-language-server year yes yet you you're your yours yourself z zero zero-length zero-prefixed zero-voter zeroed zeros zfs zipkin
-zone zone/zones zonepadding zones zonesubnets zsh zstd
+x-kubernetes-validations x-remote-group x-remote-uid x-remote-user xargs xattr xattrs xdaemon xenix xferred xfs xfs_growfs xfs_quota
+xintorstring xmit_base xml xprt xz y yaml yaml-language-server year years yes yet yield yielded yields you you're your yours yourself z zero
+zero-copy zero-length zero-prefixed zero-voter zeroed zeros zfs zipkin zombie zone zone/zones zoned zonepadding zones zonesubnets zsh zstd
 `

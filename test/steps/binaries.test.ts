@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
 import { getBundleContent } from '../../src/bundle/ready.js'
 import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
+import { getUnrecordedVersions } from '../../src/config/component-versions.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Role } from '../../src/model/cluster.js'
@@ -29,6 +30,7 @@ const oldVersions = {
   coredns: 'v1.14.7',
 }
 
+const heldVersions = getUnrecordedVersions('3.6')
 const newVersions = { ...oldVersions, kubelet: 'v1.37.3', 'kube-apiserver': 'v1.37.3' }
 
 /** A machine with an old bundle, for which a new one is available. */
@@ -48,6 +50,7 @@ const machine = (
   return {
     cluster: {
       kubernetesVersion: oldVersions.kubelet,
+      heldVersions,
       machines: [{ name: 'm', address: '10.99.0.21', roles }],
       balancer: 'haproxy-keepalived',
     },
@@ -119,7 +122,11 @@ describe('new binaries on a machine', () => {
   ])('restart nothing if the add-ons %j become %j', async (before, after) => {
     const [installed, desired] = await Promise.all(
       [before, after].map((optional) =>
-        getBundleContent({ kubernetesVersion: oldVersions.kubelet, optional }),
+        getBundleContent({
+          kubernetesVersion: oldVersions.kubelet,
+          optional,
+          componentVersions: heldVersions,
+        }),
       ),
     )
     const files = {

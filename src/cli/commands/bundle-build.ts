@@ -41,7 +41,7 @@ export const bundleBuild = defineCommand({
   ],
   examples: [
     { run: 'quorate bundle build', comment: 'before the first quorate up' },
-    { run: 'quorate bundle build v1.37.3', comment: 'before an upgrade to this version' },
+    { run: 'quorate bundle build v1.37.4', comment: 'before an upgrade to this version' },
     {
       run: 'quorate bundle build v1.34.3 --from ./kubernetes/bin',
       comment: 'use your own build of Kubernetes',

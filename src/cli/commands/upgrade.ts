@@ -44,7 +44,7 @@ export const upgrade = defineCommand({
       comment: 'see the order, the restarts and the predicted outage',
     },
     { run: 'quorate upgrade --prepare prod.yaml', comment: 'upload before the maintenance window' },
-    { run: 'quorate upgrade --to v1.37.3 prod.yaml', comment: 'upgrade a cluster' },
+    { run: 'quorate upgrade --to v1.37.4 prod.yaml', comment: 'upgrade a cluster' },
     { run: 'quorate upgrade --back prod.yaml', comment: 'return to the previous version' },
     {
       run: 'quorate upgrade --only balancers prod.yaml',

@@ -43,7 +43,7 @@ import { buildChangeRecord, newStateForEachTest, root } from '../../support/stat
 
 newStateForEachTest()
 
-const [old, next] = ['v1.36.3', 'v1.37.3']
+const [old, next] = ['v1.36.3', 'v1.37.4']
 const text = renderInitialClusterFile({
   name: 't-version',
   controlPlanes: 3,
