@@ -33,6 +33,18 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')(
       return output
     }
 
+    /** A user mode kernel has no modules, so `check` doubts that it could load them after a boot. */
+    const check = async (): Promise<{ output: string; codes: string[] }> => {
+      const { output } = await run({}, 'check', '--output', 'wide')
+      expect(output).toMatch(/of \d+ checks pass/)
+
+      const codes = [...new Set(output.match(/Q5\d{3}/g))]
+      return {
+        output,
+        codes: codes.filter((code) => code !== problemCodes['machine-would-not-start']),
+      }
+    }
+
     const create = (...items: object[]) =>
       sh(
         `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | ${kubectl} create -f -`,
@@ -79,7 +91,10 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
 
       const output = await ok({}, 'apply')
       expect(output).toMatch(/(\d+) of \1 necessary checks pass/)
-      expect(await ok({}, 'check')).not.toMatch(/not tested|may forbid/)
+      expect(await check()).toEqual({
+        output: expect.not.stringContaining('may forbid'),
+        codes: [],
+      })
     })
 
     it('are enforced again after a firewall has removed the rules, without a default route', async () => {
@@ -98,12 +113,7 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
     })
 
     it('fail the check, and hold back the default, while they have had no effect', async () => {
-      const { exit, output } = await run({}, 'check')
-      expect([exit, output]).toEqual([
-        4,
-        expect.stringContaining(problemCodes['policy-without-effect']),
-      ])
-
+      expect((await check()).codes).toEqual([problemCodes['policy-without-effect']])
       expect(await ok({}, 'plan')).toMatch(/NetworkPolicy default\/only-friends has had no effect/)
     })
 
