@@ -1,5 +1,4 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import { problemCodes } from '../../../src/model/problem-codes.js'
 import { findKernel } from '../../support/vm/kernel.js'
 import { kubectl, singleHost } from '../../support/vm/single-host.js'
 
@@ -34,15 +33,13 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')(
     }
 
     /** A user mode kernel has no modules, so `check` doubts that it could load them after a boot. */
-    const check = async (): Promise<{ output: string; codes: string[] }> => {
+    const listUnpassedChecks = async (): Promise<string[]> => {
       const { output } = await run({}, 'check', '--output', 'wide')
-      expect(output).toMatch(/of \d+ checks pass/)
+      expect(output).toMatch(/^workload\/names +True/m)
+      expect(output).not.toContain('may forbid')
 
-      const codes = [...new Set(output.match(/Q5\d{3}/g))]
-      return {
-        output,
-        codes: codes.filter((code) => code !== problemCodes['machine-would-not-start']),
-      }
+      const ids = output.match(/^\S+(?= +(False|Unknown) )/gm) ?? []
+      return ids.filter((id) => id !== 'machines/startup')
     }
 
     const create = (...items: object[]) =>
@@ -91,10 +88,7 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
 
       const output = await ok({}, 'apply')
       expect(output).toMatch(/(\d+) of \1 necessary checks pass/)
-      expect(await check()).toEqual({
-        output: expect.not.stringContaining('may forbid'),
-        codes: [],
-      })
+      expect(await listUnpassedChecks()).toEqual([])
     })
 
     it('are enforced again after a firewall has removed the rules, without a default route', async () => {
@@ -113,7 +107,7 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
     })
 
     it('fail the check, and hold back the default, while they have had no effect', async () => {
-      expect((await check()).codes).toEqual([problemCodes['policy-without-effect']])
+      expect(await listUnpassedChecks()).toEqual(['cluster/network-policies'])
       expect(await ok({}, 'plan')).toMatch(/NetworkPolicy default\/only-friends has had no effect/)
     })
 
