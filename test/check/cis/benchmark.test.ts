@@ -226,7 +226,7 @@ describe('quorate check --cis', () => {
     expect(status).toBe(4)
     expect(out).toMatch(/1\.2\.28 fail .*\n +etcd: Secrets: 3 in plain text\n/)
     expect(out).toMatch(
-      /Benchmark 1\.12: 1 fail.*\nnext: set spec\.security\.profile .*\(for 1\.2\.28\)\n.*no certification/,
+      /Benchmark 1\.12: 1 fail.*\nnext: look at spec\.security\.encryptSecrets .*\(for 1\.2\.28\)\n.*no certification/,
     )
   })
 

@@ -4,6 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
+import { stringify } from 'yaml'
 import { compileRelease, hasCommit } from '../../releases/support/compile.js'
 import { openBareHosts } from '../../support/hosts/bare-hosts.js'
 import { machine } from '../../support/lab/clusters.js'
@@ -20,7 +21,17 @@ const controlPlanes = [1, 2, 3].map((n) =>
 const machines = [...controlPlanes, machine('w-1', 31, ['worker'])]
 const hosts = openBareHosts(name, machines)
 const { ok, sh, kubectl, operator, prefix } = hosts
-const file = operator.file(name, { ssh: hosts.ssh, machines })
+
+// Without any field for a default, also without that for NetworkPolicies.
+const file = operator.write(
+  name,
+  stringify({
+    apiVersion: 'quorate.dev/v1alpha1',
+    kind: 'Cluster',
+    metadata: { name },
+    spec: { endpoint: { address: '10.99.0.10' }, ssh: hosts.ssh, machines },
+  }),
+)
 
 inOrder()
 let earlierBackup = ''
