@@ -14,6 +14,7 @@ import {
   buildClusterFileRounds,
   splitChange,
 } from '../../../../src/operate/reconcile/plan/split-change.js'
+import { formatChange } from '../../../../src/operate/state/change-record.js'
 import { getStateDir } from '../../../../src/operate/state/state.js'
 import { buildBaseline } from '../../support/baseline.js'
 import { buildChangeRecord, newStateForEachTest } from '../../support/state-root.js'
@@ -46,10 +47,10 @@ const splitIntoClusters = async (
 ): Promise<Cluster[]> => {
   const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
-  writeFileSync(state.cluster, JSON.stringify(buildChangeRecord(running)))
+  writeFileSync(state.cluster, formatChange(buildChangeRecord(running)))
   writeFileSync(
     state.intended,
-    JSON.stringify(buildChangeRecord(desired, { generation: 2, ...record })),
+    formatChange(buildChangeRecord(desired, { generation: 2, ...record })),
   )
 
   const target = createTarget(desired, 'hosts')
@@ -236,9 +237,9 @@ it.each([
 ])('the first clusterDNS: %s', async (_, [applied, intended], desired, roundCount) => {
   const state = getStateDir('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
-  if (applied) writeFileSync(state.cluster, JSON.stringify(buildChangeRecord(applied)))
+  if (applied) writeFileSync(state.cluster, formatChange(buildChangeRecord(applied)))
   if (intended) {
-    writeFileSync(state.intended, JSON.stringify(buildChangeRecord(intended, { generation: 2 })))
+    writeFileSync(state.intended, formatChange(buildChangeRecord(intended, { generation: 2 })))
   }
 
   const baseline = buildBaseline({ kind: 'apply' })
