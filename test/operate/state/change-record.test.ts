@@ -6,7 +6,11 @@ import type { ProblemError } from '../../../src/model/problem.js'
 import { createTarget } from '../../../src/operate/access/cluster-target.js'
 import { findTarget } from '../../../src/operate/access/find-target.js'
 import { readApplied, recordIntended } from '../../../src/operate/state/applied.js'
-import { type ChangeRecord, parseChange } from '../../../src/operate/state/change-record.js'
+import {
+  type ChangeRecord,
+  formatChange,
+  parseChange,
+} from '../../../src/operate/state/change-record.js'
 import { getBackupAppliedChange } from '../../../src/operate/state/saved-cluster.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 import { openPki } from '../../../src/pki/pki.js'
@@ -72,7 +76,7 @@ it('reads all fields of a record that this version writes', () => {
       abandoned: [cluster],
     })
 
-    expect(parseChange(JSON.stringify(change), file), file).toEqual(
+    expect(parseChange(formatChange(change), file), file).toEqual(
       JSON.parse(JSON.stringify(change)),
     )
   }
