@@ -46,6 +46,7 @@ export const slowTestsByDirectory = {
   'src/operate/bug-report': ['build/default-cluster'],
   'src/operate/change': ['guards/dry-run'],
   'src/operate/commands': ['guards/dry-run', 'backup/restore-on-new-addresses'],
+  'src/operate/defaults': ['upgrade/new-defaults'],
   'src/operate/provider': ['build/replaced-components', 'hosts/locked-down'],
   'src/operate/reconcile': ['settings/combined-changes', 'upgrade/unpinned-versions'],
   'src/operate/state': ['build/killed-and-resumed'],

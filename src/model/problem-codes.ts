@@ -254,7 +254,6 @@ export const problemCodes = {
   'left-machine-runs': 'Q4089',
   'volume-leaves-with-node': 'Q4090',
   'services-missing-after-reboot': 'Q4091',
-  'protection-missing': 'Q4098',
   'file-describes-lab': 'Q4099',
   'name-not-confirmed': 'Q4101',
   'etcd-has-quorum': 'Q4102',

@@ -1,4 +1,3 @@
-import { isDefaultBackupFolder } from '../../config/backup.js'
 import { dryRunFlag, parseGoneFlag } from '../apply-result.js'
 import { promptForClusterName, yesFlag } from '../ask-name.js'
 import { requireClusterFile } from '../cluster-file.js'
@@ -42,11 +41,13 @@ export const leave = defineCommand({
   exits: [0, 1, 2, 5, 130],
   run: async (input, context) => {
     const file = requireClusterFile(input.args[0], context, 'leave')
-    const [{ withProgress }, operations, { formatTable }] = await Promise.all([
-      import('../progress/stream.js'),
-      context.load.operations(),
-      import('../output/table.js'),
-    ])
+    const [{ withProgress }, operations, { formatTable }, { isDefaultBackupFolder }] =
+      await Promise.all([
+        import('../progress/stream.js'),
+        context.load.operations(),
+        import('../output/table.js'),
+        import('../../config/backup.js'),
+      ])
 
     const { output } = input.flags
     const goneMachines = parseGoneFlag(input)

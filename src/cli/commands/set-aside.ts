@@ -2,7 +2,7 @@
 // ("sets it aside"). These commands list and delete those copies, and released local volumes.
 
 import { problemError } from '../../model/problem.js'
-import type { SetAsideList } from '../../operate/commands/set-aside.js'
+import type { SetAsideList } from '../../operate/commands/set-aside-list.js'
 import { dryRunFlag } from '../apply-result.js'
 import { promptForClusterName, yesFlag } from '../ask-name.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'

@@ -1,5 +1,5 @@
 import { formatMemorySize, plural } from '../../drill/report/format.js'
-import type { SetAsideList } from '../../operate/commands/set-aside.js'
+import type { SetAsideList } from '../../operate/commands/set-aside-list.js'
 import { formatTable } from '../output/table.js'
 import type { Style } from './topology.js'
 

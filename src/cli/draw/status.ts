@@ -2,7 +2,7 @@ import { formatMemorySize, joinWithAnd, plural } from '../../drill/report/format
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
-import type { SetAsideList } from '../../operate/commands/set-aside.js'
+import type { SetAsideList } from '../../operate/commands/set-aside-list.js'
 import type { EarlyStatus } from '../../operate/commands/status.js'
 import { formatTable } from '../output/table.js'
 import {

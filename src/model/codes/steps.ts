@@ -390,16 +390,6 @@ The control planes store the last applied file together with a number that incre
 change.`,
     exit: 1,
   },
-  'Q4098 protection-missing': {
-    title: 'A default protection is missing',
-    message: '{cluster} lacks a protection that new clusters have: {title}',
-    remedy: 'set {line} in the cluster file, and run {apply}',
-    explain: `{apply} switches a new default on by itself while the cluster is healthy and the run
-repairs nothing. It waits for the field if that would cause an outage or a loss, and in a cluster
-that was taken over from kubeadm. quorate plan says which is the case. To do without the protection
-and without this warning, set the field to false.`,
-    exit: 1,
-  },
   'Q4099 file-describes-lab': {
     title: 'The file describes a lab',
     message: '{file} has no ssh settings, so it describes a lab; no host was contacted',

@@ -16,26 +16,7 @@ import type { ChangeContext } from '../change/context.js'
 import { createSingleStepCommand, requestedStatus } from '../change/listed-steps.js'
 import { runChange } from '../change/path.js'
 import type { ChangeOptions, CommandOptions } from '../options.js'
-
-export interface SetAsideList {
-  cluster: string
-  items: SetAside[]
-  volumes: ReleasedVolume[]
-  /** Machines that could not be queried, and `the API`. */
-  unknown: { machine: string; reason: string }[]
-}
-
-/** Names a machine once, even if both queries have failed. */
-export const withVolumes = (
-  files: Pick<SetAsideList, 'items' | 'unknown'>,
-  { volumes, unknown }: Pick<SetAsideList, 'volumes' | 'unknown'>,
-): Omit<SetAsideList, 'cluster'> => {
-  const otherFailures = unknown.filter(
-    ({ machine }) => !files.unknown.some((failure) => failure.machine === machine),
-  )
-
-  return { items: files.items, volumes, unknown: [...files.unknown, ...otherFailures] }
-}
+import { type SetAsideList, withVolumes } from './set-aside-list.js'
 
 /** What is set aside on the machines of a cluster. Changes nothing. */
 export const listSetAside = (

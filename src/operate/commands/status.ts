@@ -18,9 +18,9 @@ import { logIn } from '../access/log-in.js'
 import { checkRestore } from '../backup/unfinished-restore.js'
 import { getObserveOptions } from '../change/check-steps.js'
 import { warnOfMissingProtections } from '../defaults/missing.js'
+import { warnOfNewerPins } from '../defaults/newer-pins.js'
 import type { CommandOptions } from '../options.js'
-import { warnOfNewerPins } from '../reconcile/versions/newer-pins.js'
-import { type SetAsideList, withVolumes } from './set-aside.js'
+import { type SetAsideList, withVolumes } from './set-aside-list.js'
 
 const setAsideTimeoutMs = 3000
 

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { listUndecidedProtections, protections } from '../../config/protections/protections.js'
 import type { Emit } from '../../model/event.js'
-import { problem } from '../../model/problem.js'
 import type { Target } from '../access/cluster-target.js'
 
 /** Names each protection that a new cluster would have, unless the owner has switched it off. */
@@ -13,7 +12,7 @@ export const warnOfMissingProtections = (
 
   for (const name of listUndecidedProtections(cluster)) {
     const { title, line } = protections[name]
-    const data = { cluster: cluster.name, title, line }
-    emit({ type: 'warned', problem: problem('protection-missing', data, { severity: 'warning' }) })
+    const text = `missing, unlike in a new cluster: ${title}. Set ${line} in the cluster file, or see in quorate plan whether the next change switches it on`
+    emit({ type: 'note', level: 'warning', text })
   }
 }

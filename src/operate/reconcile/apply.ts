@@ -10,6 +10,7 @@ import { hasPassedAllChecks } from '../change/baseline.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ChangeContext } from '../change/context.js'
 import { hasWrongNameServers } from '../change/dns-warnings.js'
+import { warnOfNewerPins } from '../defaults/newer-pins.js'
 import { selectDefaults } from '../defaults/switch-on.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
 import { warnOfPinnedClients } from './machines/pinned-clients.js'
@@ -21,7 +22,6 @@ import { runRounds } from './run/run-rounds.js'
 import { warnOfOtherEdits } from './validation/other-edits.js'
 import { allValidations, runValidations } from './validation/validations.js'
 import { noteVersionChange } from './versions/kubernetes.js'
-import { warnOfNewerPins } from './versions/newer-pins.js'
 
 /** The read-only part of an apply: it validates the cluster file and plans the change. */
 export const buildApplyProposal = (

@@ -21,13 +21,12 @@ const load = (spec, options = {}) => {
 const withFailover = load({ fastFailover: true })
 const withoutFailover = load({ fastFailover: undefined })
 
-it('init switches it on for a lab, and offers it as a comment for hosts', () => {
+it('init switches it on for a lab and for hosts, if the timing allows it', () => {
   expect(load({}).fastFailover).toBe(true)
   expect(load({}, { timing: 'wide-area' }).fastFailover).toBeUndefined()
 
   const hostsFile = renderInitialClusterFile({ ...initOptions, hosts: true })
-  expect(parse(hostsFile).spec.fastFailover).toBeUndefined()
-  expect(parse(hostsFile.replace('# fastFailover:', 'fastFailover:')).spec.fastFailover).toBe(true)
+  expect(parse(hostsFile).spec.fastFailover).toBe(true)
 })
 
 it('only control planes get the service, and only with the field', () => {

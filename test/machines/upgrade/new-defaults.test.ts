@@ -124,8 +124,8 @@ beforeAll(async () => {
 it('check passes, and names what the cluster lacks', async () => {
   const { err } = await ok('check', file)
 
-  expect(err).toMatch(/Q4098.*encryption of Secrets/)
-  expect(err).toMatch(/Q4098.*backups/)
+  expect(err).toMatch(/missing.*encryption of Secrets/)
+  expect(err).toMatch(/missing.*backups/)
   expect(await readProtections()).toEqual(before)
 })
 

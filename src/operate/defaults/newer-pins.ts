@@ -1,13 +1,13 @@
 // Only `upgrade` installs the newer versions that a release pins, so other commands point to it.
 
-import { listOutdatedComponents } from '../../../config/component-versions.js'
-import { compareVersions } from '../../../config/version-change.js'
-import { isSupported, knownVersions, parseVersion } from '../../../config/versions.js'
-import { keepsComponents } from '../../../features/takeover/model.js'
-import type { Cluster } from '../../../model/cluster.js'
-import type { Emit } from '../../../model/event.js'
-import { hasCoredns } from '../../../model/node.js'
-import type { VersionedComponent } from '../../../model/settings/component-versions.js'
+import { listOutdatedComponents } from '../../config/component-versions.js'
+import { compareVersions } from '../../config/version-change.js'
+import { isSupported, knownVersions, parseVersion } from '../../config/versions.js'
+import { keepsComponents } from '../../features/takeover/model.js'
+import type { Cluster } from '../../model/cluster.js'
+import type { Emit } from '../../model/event.js'
+import { hasCoredns } from '../../model/node.js'
+import type { VersionedComponent } from '../../model/settings/component-versions.js'
 
 const isInstalled = (cluster: Cluster, name: VersionedComponent): boolean => {
   if (name === 'etcd') return !cluster.etcd.external
