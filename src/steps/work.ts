@@ -2,6 +2,7 @@ import { reconcileCharts } from '../features/addons/steps/charts.js'
 import { withComponentRemoval } from '../features/addons/steps/disabled-components.js'
 import { afterPolicySetting } from '../features/addons/steps/network-policies.js'
 import { reconcileBuiltIn, reconcileManifests } from '../features/addons/steps/sets.js'
+import { closeVolumesDirectory } from '../features/addons/steps/volumes-directory.js'
 import { declareHosted, findHost, installGuestRoutes } from '../features/hosted/steps/declare.js'
 import { sendHostedImages } from '../features/hosted/steps/images.js'
 import { changeHostedVersion } from '../features/hosted/steps/version.js'
@@ -78,6 +79,7 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'cluster/objects': withComponentRemoval(declareObjects),
   'cluster/plugin': applyNetworkPlugin,
   'addons/built-in': reconcileBuiltIn,
+  'addons/volumes': closeVolumesDirectory({ repairs: true }),
   'addons/manifests': afterPolicySetting(reconcileManifests),
   'addons/charts': afterPolicySetting(reconcileCharts),
 }

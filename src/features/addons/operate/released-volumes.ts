@@ -2,6 +2,7 @@
 
 import { describeError } from '../../../base/describe-error.js'
 import { queryApiServer } from '../../../drain/access.js'
+import type { Machine } from '../../../machine/machine.js'
 import { nodes } from '../../../model/cluster.js'
 import { toMachineName } from '../../../model/host-names.js'
 import type { Observed } from '../../../model/observed.js'
@@ -83,14 +84,15 @@ export const withReleasedVolumeLosses = (work: StepWork, leaving: LeavingMachine
   ...work,
   observe: async (ctx, name) => {
     const status = await work.observe(ctx, name)
-    const canLose =
-      status.state !== 'blocked' &&
-      (await leaving.responds(name)) &&
-      (await leaving.hasClusterParts(name))
-    if (!canLose || !(await ctx.api(1500))) return status
+    if (status.state === 'blocked' || !(await ctx.api(1500))) return status
+
+    const findMachine = async (): Promise<Machine | undefined> =>
+      (await leaving.responds(name)) && (await leaving.hasClusterParts(name))
+        ? leaving.fleet.machine(name)
+        : undefined
 
     const losses = await queryApiServer(ctx, (client) =>
-      findReleasedVolumeLosses(client, toMachineName(name), leaving.fleet.machine(name)),
+      findReleasedVolumeLosses(client, toMachineName(name), findMachine),
     )
     if (losses.length === 0) return status
 

@@ -98,12 +98,14 @@ export const contributeAddons = async (
     ...removal,
     around: { 'addons/manifests': (work) => guard(withHandover(work)), 'addons/charts': guard },
     stages: [...stages, ...(removal.stages ?? [])],
-    work: {
-      ...(includesAll
-        ? workForAll
-        : { ...withoutRemovals, 'cluster/plugin': noWork, 'addons/built-in': updateBuiltIn }),
-      'addons/volumes': closeVolumesDirectory({ repairs: includesAll }),
-    },
+    work: includesAll
+      ? workForAll
+      : {
+          ...withoutRemovals,
+          'cluster/plugin': noWork,
+          'addons/built-in': updateBuiltIn,
+          'addons/volumes': closeVolumesDirectory({ repairs: false }),
+        },
     mayFail: phases.map(({ id }) => id),
   }
 }

@@ -196,16 +196,17 @@ export const deleteReleasedVolume = async (
   await machine?.exec(['rm', '-rf', '--one-file-system', '--', path], { timeoutMs: 1_800_000 })
 }
 
-/** The released volumes that leave the cluster with a machine. */
+/** The released volumes that leave the cluster with a machine, unless that is lost already. */
 export const findReleasedVolumeLosses = async (
   client: KubernetesClient,
   node: string,
-  machine: Pick<Machine, 'sh'>,
+  findMachine: () => Promise<Pick<Machine, 'sh'> | undefined>,
 ): Promise<Loss[]> => {
   const volumes = listReleasedObjects(await readStorage(client)).filter(
     (volume) => volume.machine === node,
   )
-  if (volumes.length === 0) return []
+  const machine = volumes.length > 0 ? await findMachine() : undefined
+  if (!machine) return []
 
   const { byPath } = await readVolumeDirectories(
     machine,
