@@ -84,21 +84,21 @@ const etcdctl =
 /** What the machines have, whatever quorate says. */
 const readProtections = async () => {
   const { kvs } = JSON.parse(await sh('cp-1', `${etcdctl} get /registry/secrets/ --prefix -w json`))
-  const countActive = async (unit) => {
-    const script = `systemctl is-active ${unit} || true`
-    const states = await Promise.all(controlPlanes.map((host) => sh(host.name, script)))
-    return states.filter((state) => state === 'active\n').length
+  const countHosts = async (condition) => {
+    const script = `if ${condition}; then echo yes; fi`
+    const answers = await Promise.all(controlPlanes.map((host) => sh(host.name, script)))
+    return answers.filter((answer) => answer.endsWith('yes\n')).length
   }
 
   return {
     encrypted: [...new Set(kvs.map(({ value }) => atob(value).startsWith('k8s:enc:')))],
-    backupTimers: await countActive('quorate-backup.timer'),
-    fastFailover: await countActive('quorate-fast-failover.service'),
+    backups: await countHosts('systemctl start quorate-backup && ls /var/backups/quorate/*.age'),
+    fastFailover: await countHosts('systemctl is-active quorate-fast-failover.service'),
   }
 }
 
-const before = { encrypted: [false], backupTimers: 0, fastFailover: 0 }
-const after = { encrypted: [true], backupTimers: 3, fastFailover: 0 }
+const before = { encrypted: [false], backups: 0, fastFailover: 0 }
+const after = { encrypted: [true], backups: 3, fastFailover: 0 }
 
 const readSecret = async (secret) =>
   atob(await kubectl('get', 'secret', secret, '-o', 'jsonpath={.data.word}'))
