@@ -13,8 +13,8 @@ if head -n 1 $owner 2> /dev/null | grep -q '^# Written by quorate'; then
 fi
 
 # All settings in the current format, including those of imported files. Docker's packages disable the plugin for Kubernetes. All runtimes must manage
-# cgroups in the same way as the kubelet.
-all=$(containerd --config $owner config dump)
+# cgroups in the same way as the kubelet. The path of the owner is the default one: since 2.4.4, a file that --config names must exist.
+all=$(containerd config dump)
 
 # By default, containerd looks for registries in /etc/containerd/certs.d and /etc/docker/certs.d. Its transfer service takes that list for one
 # path, and finds nothing. So name the first directory. If the second one exists, pull without that service, unless it verifies images.
