@@ -73,12 +73,13 @@ const buildSteps = async (scope, cluster) => {
   const ctx = createAddonContext(server, undefined, { cluster, inService: async () => true })
   const { stages = [], work } = await contributeAddons({ cluster, state, ctx }, { addons: scope })
   const resolveSteps = (ids) => ids.map((id) => work[id] ?? stepWork[id])
+  const clusterPhases = stages.flatMap(({ phases }) => phases).filter(({ on }) => on === 'cluster')
 
   return {
     ctx,
     waves: [
       resolveSteps(['cluster/nodes', 'cluster/objects']),
-      resolveSteps(stages.flatMap(({ phases }) => phases.map(({ id }) => id))),
+      resolveSteps(clusterPhases.map(({ id }) => id)),
     ],
   }
 }
