@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { FindRecordedSpecs } from '../../config/absent-fields.js'
-import { loadClusterFile } from '../../config/load.js'
+import { builtInCluster } from '../../config/init.js'
+import { type ClusterLoadResult, loadClusterFile } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { ProblemError } from '../../model/problem.js'
@@ -17,10 +18,20 @@ export const refuseObservedName = async (file: string): Promise<void> => {
   }
 }
 
+/** Emits the warnings, and throws all errors together, before anything is changed. */
+const requireCluster = ({ cluster, problems }: ClusterLoadResult, emit: Emit): Cluster => {
+  const errors = problems.filter((problem) => problem.severity === 'error')
+  if (errors.length > 0 || !cluster) {
+    throw new AggregateError(errors.map((error) => new ProblemError(error)))
+  }
+
+  for (const warning of problems) emit({ type: 'warned', problem: warning })
+  return cluster
+}
+
 /**
- * Loads a cluster file, or the built-in cluster if there is none. Emits the warnings, and throws
- * all errors together, before anything is changed. `inBackup` stands in for the records of a cluster
- * that this computer does not know.
+ * Loads a cluster file, or the built-in cluster if there is none. `inBackup` stands in for the
+ * records of a cluster that this computer does not know.
  */
 export const loadClusterOrDefault = async (
   file: string | undefined,
@@ -35,16 +46,14 @@ export const loadClusterOrDefault = async (
   const findSpecs: FindRecordedSpecs = (name) =>
     findRecordedSpecs(onlyProvider)(name) ?? (inBackup && { applied: inBackup, latest: inBackup })
 
-  const { cluster, problems } = await loadClusterFile(
-    file,
-    findRecordedHost(onlyProvider),
-    findSpecs,
-  )
-  const errors = problems.filter((problem) => problem.severity === 'error')
-  if (errors.length > 0 || !cluster) {
-    throw new AggregateError(errors.map((error) => new ProblemError(error)))
-  }
+  const loaded = await loadClusterFile(file, findRecordedHost(onlyProvider), findSpecs)
+  return requireCluster(loaded, emit)
+}
 
-  for (const warning of problems) emit({ type: 'warned', problem: warning })
-  return cluster
+/** The name in a cluster file, or that of the built-in cluster. The records may be damaged. */
+export const loadClusterName = async (file: string | undefined, emit: Emit): Promise<string> => {
+  if (file === undefined) return builtInCluster().name
+
+  await refuseObservedName(file)
+  return requireCluster(await loadClusterFile(file, findRecordedHost()), emit).name
 }

@@ -5,7 +5,7 @@ import { listLabMachines, mayExist, removeLab, requireRemovable } from '../../la
 import type { Emit } from '../../model/event.js'
 import type { Plan } from '../../model/plan.js'
 import { isPath } from '../access/find-target.js'
-import { loadClusterOrDefault } from '../access/load.js'
+import { loadClusterName } from '../access/load.js'
 import { DryRun, withThrownRefusals } from '../change/dry-run.js'
 import { type ListedStep, planListedSteps } from '../change/listed-steps.js'
 import { requireLocallyUnlocked, withLocalLocks } from '../change/locks.js'
@@ -70,6 +70,5 @@ const resolveLabName = async (fileOrName: string | undefined, emit: Emit): Promi
   const isName = name !== undefined && !isPath(fileOrName ?? '')
   if (isName && labExists(name)) return name
 
-  const cluster = await loadClusterOrDefault(fileOrName, emit)
-  return cluster.name
+  return loadClusterName(fileOrName, emit)
 }

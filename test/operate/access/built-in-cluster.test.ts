@@ -3,11 +3,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { measureCpuPower, parseCpuQuota } from '../../../src/base/cpu-power.js'
+import { renderInitialClusterFile } from '../../../src/config/init.js'
 import { getProblemTexts } from '../../../src/model/codes.js'
 import {
   fitBuiltInCluster,
   resolveBuiltInCluster,
 } from '../../../src/operate/access/built-in-cluster.js'
+import { DryRun } from '../../../src/operate/change/dry-run.js'
+import { down } from '../../../src/operate/commands/down.js'
 import { getStateDir } from '../../../src/operate/state/state.js'
 
 let root: string
@@ -83,4 +86,16 @@ it('does not replace a lab that was built from a file', async () => {
   recordLab('fast', { addons, dns: { replicas: 3 } })
 
   expect(await fitBuiltInCluster(() => {})).toMatchObject({ addons, dns: { replicas: 3 } })
+})
+
+it('finds the lab to delete although its record is damaged, with and without a file', async () => {
+  const file = join(root, 'cluster.yaml')
+  const size = { controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }
+  writeFileSync(file, renderInitialClusterFile({ name: 'demo', ...size }))
+  recordLab('fast')
+  writeFileSync(getStateDir('demo', 'lab').cluster, '{"cluster": {"na')
+
+  const options = { emit: () => {}, dryRun: true }
+  await expect(down(undefined, options)).rejects.toBeInstanceOf(DryRun)
+  await expect(down(file, options)).rejects.toBeInstanceOf(DryRun)
 })
