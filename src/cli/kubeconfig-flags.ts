@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join, resolve } from 'node:path'
-import { escapeUnprintable } from '../base/printable.js'
 import type { KubeconfigSource } from '../discover/kubeconfig-files.js'
-import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import type { CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'
@@ -40,14 +38,3 @@ export const findDefaultKubeconfig = ({ env, cwd }: Context): string | undefined
 
   return list?.split(delimiter).some(exists) ? list : undefined
 }
-
-/** Prints notes where no progress is shown. By default, only warnings. */
-export const createNotePrinter =
-  ({ err, errPalette }: Context, showsInfo = false): Emit =>
-  (event) => {
-    if (event.type !== 'note') return
-
-    const text = escapeUnprintable(event.text)
-    if (event.level === 'warning') err.write(`${errPalette.yellow('!')} ${text}\n`)
-    else if (showsInfo) err.write(`${errPalette.dim('-')} ${text}\n`)
-  }

@@ -1,5 +1,5 @@
 import { defineCommand } from '../command.js'
-import { createNotePrinter } from '../kubeconfig-flags.js'
+import { createNotePrinter } from '../note-printer.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const backupList = defineCommand({

@@ -4,7 +4,7 @@ import type { Context } from '../context.js'
 import { renderObservedBackupNotice } from '../draw/backup-notice.js'
 import { formatElapsed } from '../duration.js'
 import { decryptFlags, parseKeyFlags } from '../key-flags.js'
-import { createNotePrinter } from '../kubeconfig-flags.js'
+import { createNotePrinter } from '../note-printer.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const restoreInLab = async (

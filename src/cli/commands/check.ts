@@ -3,7 +3,7 @@ import { problemError } from '../../model/problem.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { type CommandInput, defineCommand } from '../command.js'
 import type { Context } from '../context.js'
-import { createNotePrinter } from '../kubeconfig-flags.js'
+import { createNotePrinter } from '../note-printer.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const checkCis = async (

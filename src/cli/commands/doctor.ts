@@ -1,8 +1,9 @@
 import { problemError } from '../../model/problem.js'
 import { type CommandInput, defineCommand } from '../command.js'
 import { type Context, getTerminalSize } from '../context.js'
-import { createNotePrinter, findDefaultKubeconfig } from '../kubeconfig-flags.js'
+import { findDefaultKubeconfig } from '../kubeconfig-flags.js'
 import { loginFlags, parseLoginFlags } from '../login-flags.js'
+import { createNotePrinter } from '../note-printer.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const findUsageError = (input: CommandInput): string | undefined => {

@@ -2,7 +2,7 @@ import type { EarlyStatus } from '../../operate/commands/status.js'
 import { fileArgument, resolveClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import type { StatusReport } from '../draw/status.js'
-import { createNotePrinter } from '../kubeconfig-flags.js'
+import { createNotePrinter } from '../note-printer.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 export const status = defineCommand({

@@ -1,4 +1,3 @@
-import { existsSync, readFileSync } from 'node:fs'
 import { openLab } from '../../lab/lab.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { createSshFleet } from '../../machine/ssh-fleet.js'
@@ -13,7 +12,6 @@ import { hintContext } from '../../model/hint-context.js'
 import { createHostsProvider } from '../provider/hosts.js'
 import { createLabProvider } from '../provider/lab.js'
 import type { Provider } from '../provider/provider.js'
-import { parseChange } from '../state/change-record.js'
 import { withRecordedLogin } from '../state/recorded-login.js'
 import { withRecordedVersions } from '../state/recorded-versions.js'
 import {
@@ -43,34 +41,11 @@ export interface Target {
 export const chooseProviderName = (cluster: Cluster): ProviderName =>
   findProviderName(cluster.name) ?? (hasSshSettings(cluster) ? 'hosts' : 'lab')
 
-/**
- * Kubernetes version of the last change of this cluster. Undefined if there was none from this
- * computer.
- */
-const readRunningVersion = (state: StateDir): string | undefined => {
-  const recordPaths = [state.cluster, state.intended]
-  const path = recordPaths.find((candidate) => existsSync(candidate))
-  return path && parseChange(readFileSync(path, 'utf8'), path).cluster.kubernetesVersion
-}
-
-/**
- * A cluster whose file names no version keeps the one that it runs. A newer quorate with another
- * default must not upgrade it.
- */
-const withRunningVersion = (
-  { versionByDefault, ...cluster }: Cluster,
-  state: StateDir,
-): Cluster => {
-  const version = versionByDefault ? readRunningVersion(state) : undefined
-  return version === undefined ? cluster : { ...cluster, kubernetesVersion: version }
-}
-
 /** Combines a cluster spec with its provider and local state. Opens no connections yet. */
 export const createTarget = (spec: Cluster, providerName: ProviderName): Target => {
   hintContext.place = providerName
   const state = getStateDir(spec.name, providerName)
-  const versioned = withRecordedVersions(withRunningVersion(spec, state), providerName)
-  const cluster = withRecordedLogin(versioned, state)
+  const cluster = withRecordedLogin(withRecordedVersions(spec, providerName), state)
 
   if (providerName === 'lab') {
     const lab = openLab(cluster, getStateRoot())

@@ -7,9 +7,8 @@ import { readSelectedPins } from '../../../bundle/pins.js'
 import { findBundle } from '../../../bundle/ready.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { Node } from '../../../client/kubernetes-node.js'
-import { isFinished, type Pod } from '../../../client/kubernetes-pod.js'
+import type { Pod } from '../../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { getDemand, NodeCapacity } from '../../../impact/scheduler/capacity.js'
 import { queryArchitecture } from '../../../machine/architecture.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
@@ -19,6 +18,7 @@ import { findLocalKernelWithoutQueue, inspectQueues } from '../../../preflight/q
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { listUserPolicies } from '../observe.js'
 import { enforcerResources, policyEnforcer } from '../render/network-policies.js'
+import { hasRoom } from './room.js'
 
 /** The enforcer has the highest priority, so it would preempt a pod on a full node. */
 const findFullNode = async (
@@ -30,14 +30,8 @@ const findFullNode = async (
     ...policyEnforcer,
     spec: { containers: [{ name: '', resources: enforcerResources }] },
   }
-  const demand = getDemand(enforcer, false)
 
-  return liveNodes.find((node) => {
-    const pods = items.filter(
-      (pod) => pod.spec?.nodeName === node.metadata.name && !isFinished(pod),
-    )
-    return NodeCapacity.create(node, pods).findObstacle(demand)
-  })
+  return liveNodes.find((node) => !hasRoom(node, enforcer, items))
 }
 
 /** What the objects of a running cluster have against the default, as a clause. */

@@ -3,13 +3,13 @@
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { Controller } from '../../../client/kubernetes-controller.js'
 import type { Node } from '../../../client/kubernetes-node.js'
-import { isFinished, type Pod, tolerates } from '../../../client/kubernetes-pod.js'
+import { type Pod, tolerates } from '../../../client/kubernetes-pod.js'
 import { queryApiServer } from '../../../drain/access.js'
-import { getDemand, NodeCapacity } from '../../../impact/scheduler/capacity.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { Conditions } from '../../../operate/defaults/conditions.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
 import { renderProvisioner } from '../render/local-storage.js'
+import { hasRoom } from './room.js'
 
 /** The provisioner gets a new pod beside its old one, and would preempt a pod to make room. */
 export const wouldPreempt = async (
@@ -23,19 +23,12 @@ export const wouldPreempt = async (
   const nodes = await client.list<Node>('/api/v1/nodes')
   const pods = await client.list<Pod>('/api/v1/pods')
 
-  const hasRoom = (node: Node): boolean => {
-    const { taints = [] } = node.spec ?? {}
-    if (taints.some((taint) => taint.effect !== 'PreferNoSchedule' && !tolerates(pod, taint))) {
-      return false
-    }
-
-    const nodePods = pods.items.filter(
-      (other) => other.spec?.nodeName === node.metadata.name && !isFinished(other),
+  const isSchedulable = ({ spec }: Node): boolean =>
+    (spec?.taints ?? []).every(
+      (taint) => taint.effect === 'PreferNoSchedule' || tolerates(pod, taint),
     )
-    return !NodeCapacity.create(node, nodePods).findObstacle(getDemand(pod, false))
-  }
 
-  return !nodes.items.some(hasRoom)
+  return !nodes.items.some((node) => isSchedulable(node) && hasRoom(node, pod, pods.items))
 }
 
 export const volumeConditions: Conditions = {
