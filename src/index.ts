@@ -6,10 +6,11 @@ import { loadClusterFile } from './config/load.js'
 import type { Diagnosis } from './doctor/diagnose.js'
 import type { DrillSelection } from './drill/plan-drill.js'
 import { type CheckResult, isEvaluated } from './model/check.js'
-import type { Cluster, TimingName as CurrentTimingName } from './model/cluster.js'
+import type { Cluster } from './model/cluster.js'
+import { formatProblemMessage } from './model/codes.js'
 import type { Event } from './model/event.js'
 import type { Plan } from './model/plan.js'
-import { type Problem, ProblemError } from './model/problem.js'
+import { combineProblems, type Problem, useProblemMessages } from './model/problem.js'
 import type { ApplyResult } from './operate/commands/apply.js'
 import type { BackupMade } from './operate/commands/backup.js'
 import { type DoctorRequest, doctor as runDoctor } from './operate/commands/doctor.js'
@@ -29,7 +30,7 @@ export type { Diagnosis } from './doctor/diagnose.js'
 export type { Finding } from './doctor/finding.js'
 export type { ImpactAssessment } from './doctor/impact.js'
 export type { CheckResult, Verdict } from './model/check.js'
-export type { BalancerKind, Cluster, MachineSpec, Role } from './model/cluster.js'
+export type { BalancerKind, Cluster, MachineSpec, Role, TimingName } from './model/cluster.js'
 export type { Emit, Event, EventBody } from './model/event.js'
 export type { Observed } from './model/observed.js'
 export type { Plan, PlannedStep } from './model/plan.js'
@@ -39,12 +40,7 @@ export type { ImageRow } from './operate/commands/images.js'
 export type { ImageChange } from './operate/commands/load-images.js'
 export type { BackupKeys, BackupMade, Drilled, DrillSelection, PrepareUpgradeResult, UpgradeResult }
 
-/** `guide` is a previous name, which `load` replaces by `standard`. */
-export type TimingName = CurrentTimingName | 'guide'
-/** @deprecated The previous name of ProblemError. */
-export const Fault = ProblemError
-/** @deprecated The previous name of ProblemError. */
-export type Fault = ProblemError
+useProblemMessages(formatProblemMessage)
 
 export interface Options {
   /** Receives events during the work. */
@@ -94,12 +90,7 @@ const toApplyOptions = ({
 export const load = async (file: string): Promise<{ cluster: Cluster; warnings: Problem[] }> => {
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost(), findRecordedSpecs())
   const errors = problems.filter((problem) => problem.severity === 'error')
-  if (!cluster || errors.length > 0) {
-    throw new AggregateError(
-      errors.map((error) => new ProblemError(error)),
-      `${file} has ${errors.length} errors`,
-    )
-  }
+  if (!cluster || errors.length > 0) throw combineProblems(errors)
 
   return { cluster, warnings: problems }
 }

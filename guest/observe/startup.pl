@@ -4,7 +4,7 @@
 # Prints `boot TEXT` and `stale TEXT` for each finding, `process BASE64` with the arguments of each
 # control plane component, `renewing` while the machine renews its certificates, `image NAME` for
 # each image, and `end`. A finding about a unit or a missing file is followed by `not-enabled UNIT`
-# or `missing PATH`.
+# or `missing PATH`. `rejected PROGRAM TEXT` quotes the validator, and so can have a password.
 #   enabled    units that must start at boot
 #   wanted     units that those start
 #   services   units whose state is needed, so that one call of systemctl reads all
@@ -87,7 +87,7 @@ sub validate {
   return if $? == 0;
 
   my ($reason) = grep { !/NOTICE|WARNING/ } split /\n/, $output;
-  print "boot $command[0] rejects its configuration: ", substr($reason, 0, 200), "\n";
+  print "rejected $command[0] ", substr($reason, 0, 200), "\n";
 }
 
 sub report_node {

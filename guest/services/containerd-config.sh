@@ -4,13 +4,7 @@
 #   $1   the file to create
 # Imports alone are not enough: an entry of the owner's disabled_plugins would stay in force, and files that the owner imports would override quorate's.
 set -eu
-owner=/etc/containerd/config.toml
 settings=/etc/containerd/quorate.toml
-
-# Earlier versions of quorate replaced the owner's file.
-if head -n 1 $owner 2> /dev/null | grep -q '^# Written by quorate'; then
-  if [ -e $owner.before-quorate ]; then mv -f $owner.before-quorate $owner; else rm $owner; fi
-fi
 
 # All settings in the current format, including those of imported files. Docker's packages disable the plugin for Kubernetes. All runtimes must manage
 # cgroups in the same way as the kubelet. The path of the owner is the default one: since 2.4.4, a file that --config names must exist.

@@ -19,7 +19,7 @@ plugin_tables='^(calico|cilium|antrea|kube-?router|kube-network-policies|kindnet
 plugin_chains='-j (cali-|CILIUM_|ANTREA-|KUBE-ROUTER-|KUBE-NWPLCY-|KUBE-POD-FW-|WEAVE-NPC|AZURE-NPM|KUBE-(SERVICES|EXTERNAL-SERVICES|FORWARD|PROXY-FIREWALL|IPVS-FILTER))'
 
 # Prints the chains of each table that filter packets to or through this host, with $1 = drops only if the table may drop packets: a chain can
-# drop packets in another chain of its table. Tables of network plugins are no firewall, and only count with $1 = plugins.
+# drop packets in another chain of its table. Tables of network plugins are no firewall.
 # Never reads the table of kube-proxy, which has thousands of rules in a large cluster.
 chains() {
   echo "${TABLES-$(nft list tables 2>/dev/null)}" | while read -r _ family table; do
@@ -27,11 +27,7 @@ chains() {
       */quorate* | */kube-proxy | */cni_hostport | */firewalld) ;;
       ip/* | ip6/* | inet/*)
         [ "$family" != ip6 ] || [ -n "$MACHINES6" ] || [ "$verb" = close ] || continue
-        if awk -v table="$table" -v plugins="$plugin_tables" 'BEGIN { exit table !~ plugins }'; then
-          [ "$1" = plugins ] || continue
-        elif [ "$1" = plugins ]; then
-          continue
-        fi
+        awk -v table="$table" -v plugins="$plugin_tables" 'BEGIN { exit table ~ plugins }' || continue
         nft list table "$family" "$table" 2>/dev/null | awk -v table="$family $table" -v drops="$1" '
           $1 == "chain" { chain = $2 }
           $1 == "type" && $2 == "filter" && ($4 == "input" || $4 == "forward") { found = found table " " chain " " $4 "\n" }
@@ -135,10 +131,6 @@ is_open() {
   if [ "$4" = forward ] && [ -z "$PODS" ]; then return 0; fi
   { iptables_rules "$@" || nft list chain "$1" "$2" "$3"; } | grep -q "$mark"
 }
-
-# Earlier releases wrote rules into the tables of network plugins.
-# shellcheck disable=SC2086 # the words of a chain
-case $1 in open | close) chains plugins | while read -r chain; do remove $chain; done ;; esac
 
 # Rules can also be in a chain that dropped packets earlier.
 if [ "$1" = close ]; then found=$(chains); else found=$(chains drops); fi

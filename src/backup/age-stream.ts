@@ -71,6 +71,16 @@ export const headerLength = (start: Buffer): number => {
   return lastLine < 0 ? 0 : start.indexOf('\n', lastLine + 1) + 1
 }
 
+/** The file is not encrypted for any of the keys or passphrases. */
+export class WrongKeyError extends Error {}
+
+/** age-encryption has no classes of errors. */
+const decryptHeader = (decrypter: Decrypter, header: Uint8Array): Promise<Uint8Array> =>
+  decrypter.decryptHeader(header).catch((cause: Error) => {
+    const isWrongKey = cause.message.startsWith('no identity matched')
+    throw isWrongKey ? new WrongKeyError(cause.message, { cause }) : cause
+  })
+
 /**
  * Yields only data that is authentic. The file is complete only if the stream ends without an
  * error.
@@ -95,7 +105,7 @@ export async function* decrypt(
 
     const length = headerLength(start)
     const key = derivePayloadKey(
-      await decrypter.decryptHeader(start.subarray(0, length)),
+      await decryptHeader(decrypter, start.subarray(0, length)),
       start.subarray(length, length + nonceBytes),
     )
 

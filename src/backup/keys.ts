@@ -3,11 +3,12 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Decrypter } from 'age-encryption'
 import { createFile } from '../base/atomic-file.js'
 import { describeError } from '../base/describe-error.js'
+import { readTextFile } from '../base/text.js'
 import { problemError } from '../model/problem.js'
 import { type AgeStart, headerLength, nonceBytes } from './age-stream.js'
 
@@ -22,7 +23,7 @@ export interface BackupKeys {
 }
 
 const readKeyFile = (path: string): Promise<string> =>
-  readFile(path, 'utf8').catch((cause: unknown) => {
+  readTextFile(path).catch((cause: unknown) => {
     throw problemError(
       'backup-key-unusable',
       { key: path, reason: describeError(cause) },

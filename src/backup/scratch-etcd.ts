@@ -11,6 +11,7 @@ import { until } from '../base/until.js'
 import { EtcdClient } from '../client/etcd.js'
 import type { Dial } from '../client/transport.js'
 import { storeDeadlineMs } from '../etcd/whole-store.js'
+import { keepTail } from '../machine/output.js'
 import { lastLine } from '../machine/process.js'
 import type { ScratchRunner, WithScratchRunner } from '../machine/scratch-runner.js'
 import { problemError } from '../model/problem.js'
@@ -88,11 +89,8 @@ const runScratchEtcd = async <T>(
     etcd.stdout.resume()
     etcd.stdin.on('error', fallBackTo(undefined))
 
-    let output = ''
     let hasExited = false
-    etcd.stderr.on('data', (chunk: Buffer) => {
-      output = (output + chunk.toString('utf8')).slice(-4000)
-    })
+    const getOutput = keepTail([etcd.stderr], 4000)
 
     const exited = new Promise((done) => etcd.once('close', done).once('error', done)).then(() => {
       hasExited = true
@@ -113,7 +111,7 @@ const runScratchEtcd = async <T>(
         },
         async () =>
           hasExited
-            ? throwUnreadable(`etcd exits with its data: ${lastLine(output).slice(0, 300)}`)
+            ? throwUnreadable(`etcd exits with its data: ${lastLine(getOutput()).slice(0, 300)}`)
             : client.alarms(),
         (lastError) =>
           throwUnreadable(`etcd does not start with its data: ${describeError(lastError)}`),

@@ -1,29 +1,15 @@
 // Stores backups in a directory on another host (`user@host:path`), by running shell commands over
 // SSH.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { text as readText } from 'node:stream/consumers'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { lastLine, shellQuote } from '../machine/process.js'
 import { buildStreamedCommand } from '../machine/remote-command.js'
+import { buildOtherHostArgv } from '../machine/ssh-target.js'
+import { stallReason, startSshTransfer } from '../machine/ssh-transfer.js'
 import { traceChild } from '../machine/trace-child.js'
 import type { BackupLocation } from './location.js'
-
-/** Transfers without progress for this long are aborted. */
-const stallMs = 60_000
-
-/** Kills the process if it makes no progress. Call the returned function after each progress. */
-const startWatchdog = (child: ChildProcess): (() => void) => {
-  const timer = setTimeout(() => child.kill('SIGKILL'), stallMs)
-  child.once('close', () => clearTimeout(timer))
-  return () => timer.refresh()
-}
-
-const readText = async (output: AsyncIterable<Buffer>): Promise<string> => {
-  const parts: Buffer[] = []
-  for await (const chunk of output) parts.push(chunk)
-  return Buffer.concat(parts).toString('utf8')
-}
 
 /**
  * Builds a command that writes standard input to a file and prints its size. It flushes every 8 MiB
@@ -43,36 +29,18 @@ const buildReceiveCommand = (path: string): string => {
 export const openSshLocation = (text: string, host: string, directory: string): BackupLocation => {
   const startSsh = (action: string, command: string) => {
     const { line, after } = buildStreamedCommand(command)
-    const child = spawn(
-      'ssh',
-      ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '--', host, line],
-      {
-        stdio: ['pipe', 'pipe', 'pipe'],
-      },
-    )
-
+    const { child, reportProgress, ending } = startSshTransfer(buildOtherHostArgv(host), line)
     traceChild(child, `ssh backup-host ${action}`)
-    const resetWatchdog = startWatchdog(child)
-    let stderr = ''
-    child.stderr.on('data', (chunk: Buffer) => {
-      stderr = (stderr + chunk.toString('utf8')).slice(-2000)
-    })
-    child.stdin.on('error', fallBackTo(undefined))
 
-    const exited = once(child, 'close').then(([code, signal]) => {
-      if (code !== 0) {
-        throw new Error(
-          signal
-            ? `no progress for ${stallMs / 1000} s`
-            : lastLine(stderr) || `ssh exited with status ${code}`,
-        )
-      }
+    const exited = ending.then(({ exit, stderr, hasStalled }) => {
+      if (hasStalled) throw new Error(stallReason)
+      if (exit !== 0) throw new Error(lastLine(stderr) || `ssh exited with status ${exit}`)
     })
 
     // The caller handles the error later. Without this, Node would report an unhandled rejection
     // before.
     exited.catch(fallBackTo(undefined))
-    return { child, resetWatchdog, exited, output: after(child.stdout) }
+    return { child, reportProgress, exited, output: after(child.stdout) }
   }
 
   const run = async (action: string, command: string): Promise<string> => {
@@ -110,7 +78,7 @@ export const openSshLocation = (text: string, host: string, directory: string): 
     },
     write: async (name, source) => {
       const partialPath = quotePath(`${name}.part`)
-      const { child, resetWatchdog, exited, output } = startSsh(
+      const { child, reportProgress, exited, output } = startSsh(
         'write',
         buildReceiveCommand(partialPath),
       )
@@ -120,7 +88,7 @@ export const openSshLocation = (text: string, host: string, directory: string): 
       try {
         for await (const chunk of source) {
           bytes += chunk.length
-          resetWatchdog()
+          reportProgress()
 
           // If the command exits early, its own error is the reason, not the closed pipe.
           if (!child.stdin.write(chunk)) {
@@ -154,11 +122,11 @@ export const openSshLocation = (text: string, host: string, directory: string): 
       }
     },
     read: async function* (name) {
-      const { child, resetWatchdog, exited, output } = startSsh('read', `cat ${quotePath(name)}`)
+      const { child, reportProgress, exited, output } = startSsh('read', `cat ${quotePath(name)}`)
       child.stdin.end()
       try {
         for await (const chunk of output) {
-          resetWatchdog()
+          reportProgress()
           yield chunk
         }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import type { Decrypter } from 'age-encryption'
@@ -9,7 +10,7 @@ import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { readTar, type TarEntry } from '../bundle/tar-read.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import { decrypt } from './age-stream.js'
+import { decrypt, WrongKeyError } from './age-stream.js'
 import { type Manifest, manifestName, snapshotName } from './manifest.js'
 
 export interface UnpackedBackup {
@@ -35,14 +36,13 @@ export const unpackBackup = async (
   const unzip = createGunzip({ chunkSize: 1 << 20 })
   // Pipeline errors reach the reader of `unzip`.
   const decryption = pipeline(decrypt(source, decrypter), unzip).catch(fallBackTo(undefined))
-  const archive: AsyncIterableIterator<Buffer> = unzip[Symbol.asyncIterator]()
 
   try {
     const texts: Record<string, string> = {}
     const actualFiles: Record<string, { bytes: number; sha256: string }> = {}
     let manifest: Manifest | undefined
 
-    for await (const entry of readTar(archive)) {
+    for await (const entry of readTar(unzip)) {
       if (entry.path === snapshotName) {
         actualFiles[entry.path] = await storeSnapshot(entry.body, snapshotPath)
       } else {
@@ -60,8 +60,6 @@ export const unpackBackup = async (
       if (manifest.v !== 1) throw problemError('backup-too-new', { name, version: manifest.v })
     }
 
-    // Read to the end, because only the last chunk shows that the file is not truncated.
-    while (!(await archive.next()).done);
     if (!manifest) throw damagedError('it is empty')
 
     for (const [file, { bytes, sha256 }] of Object.entries(manifest.files)) {
@@ -75,13 +73,11 @@ export const unpackBackup = async (
     return { manifest, texts }
   } catch (error) {
     if (error instanceof ProblemError) throw error
-
-    const reason = describeError(error)
-    if (/no identity matched|passphrase/i.test(reason)) {
+    if (error instanceof WrongKeyError) {
       throw problemError('backup-key-wrong', { name }, { cause: error })
     }
 
-    throw damagedError(reason, error)
+    throw damagedError(describeError(error), error)
   } finally {
     unzip.destroy()
     await decryption
@@ -93,9 +89,7 @@ const maxFileBytes = 64 * 1024 ** 2
 
 const readEntry = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
   if (size > maxFileBytes) throw new Error(`${path} is too large`)
-  const parts: Buffer[] = []
-  for await (const part of body) parts.push(Buffer.from(part))
-  return Buffer.concat(parts)
+  return buffer(body)
 }
 
 /**

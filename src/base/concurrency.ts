@@ -1,27 +1,11 @@
+import pMap from 'p-map'
+
 /**
  * Like `Promise.all(items.map(work))`, with at most `limit` calls at a time. Starts no more calls
  * after one has failed.
  */
-export const mapWithConcurrency = async <T, R>(
+export const mapWithConcurrency = <T, R>(
   items: readonly T[],
-  limit: number,
+  concurrency: number,
   work: (item: T) => Promise<R>,
-): Promise<R[]> => {
-  const results: R[] = []
-  const queue = [...items.entries()]
-
-  const runWorker = async (): Promise<void> => {
-    for (let next = queue.shift(); next; next = queue.shift()) {
-      const [index, item] = next
-      results[index] = await work(item)
-    }
-  }
-
-  try {
-    await Promise.all(Array.from({ length: limit }, runWorker))
-  } finally {
-    queue.length = 0
-  }
-
-  return results
-}
+): Promise<R[]> => pMap(items, (item) => work(item), { concurrency })

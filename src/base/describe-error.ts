@@ -1,5 +1,13 @@
 export const connectionRefused = 'connection refused'
 
+const timeoutPrefix = 'no answer within'
+
+export const describeTimeout = (ms: number): string => `${timeoutPrefix} ${ms} ms`
+
+/** Whether quorate, or a client in a pod or on a node, has reported a timeout. */
+export const isTimeoutMessage = (text: string): boolean =>
+  text.includes(timeoutPrefix) || /timeout|timed out/.test(text)
+
 const networkErrorMessages: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, connectionRefused],
   [/ECONNRESET|EPIPE|socket disconnected before secure TLS/, 'connection reset'],

@@ -1,19 +1,17 @@
+import { isIPv4 } from 'node:net'
+
 /** A range of IPv4 addresses, including both ends. */
 export interface Range {
   first: number
   last: number
 }
 
-/** Leading zeros are invalid, because some tools read them as octal. */
-const isOctet = (text: string): boolean => /^(0|[1-9]\d{0,2})$/.test(text) && Number(text) <= 255
-
-/** Converts a dotted quad to a number. Returns undefined if the text is not an address. */
-export const parseAddress = (text: string): number | undefined => {
-  const octets = text.split('.')
-  if (octets.length !== 4 || !octets.every(isOctet)) return undefined
-
-  return octets.reduce((address, octet) => address * 256 + Number(octet), 0)
-}
+/**
+ * Converts a dotted quad to a number. Returns undefined if the text is not an address. Leading
+ * zeros are invalid, because some tools read them as octal.
+ */
+export const parseAddress = (text: string): number | undefined =>
+  isIPv4(text) ? Buffer.from(text.split('.').map(Number)).readUInt32BE() : undefined
 
 export const formatAddress = (address: number): string =>
   [24, 16, 8, 0].map((shift) => Math.floor(address / 2 ** shift) % 256).join('.')

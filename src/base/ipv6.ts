@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net'
+import ipaddr from 'ipaddr.js'
 
 /** An IPv6 subnet, including both ends. */
 export interface Ipv6Subnet {
@@ -11,24 +12,16 @@ const isAddress = (text: string): boolean => isIPv6(text) && !text.includes('%')
 
 /** An IPv6 address as `ip` prints it (RFC 5952). Other input is returned unchanged. */
 export const normalizeIpv6 = (text: string): string =>
-  isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text
+  isAddress(text) ? ipaddr.parse(text).toString() : text
 
 /** Converts an address to a number. Returns undefined if the text is not an IPv6 address. */
-export const parseIpv6 = (text: string): bigint | undefined => {
-  if (!isAddress(text)) return undefined
+export const parseIpv6 = (text: string): bigint | undefined =>
+  isAddress(text)
+    ? BigInt(`0x${Buffer.from(ipaddr.parse(text).toByteArray()).toString('hex')}`)
+    : undefined
 
-  const [head = [], tail = []] = normalizeIpv6(text)
-    .split('::')
-    .map((part) => part.split(':').filter(Boolean))
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail]
-
-  return BigInt(`0x${groups.map((group) => group.padStart(4, '0')).join('')}`)
-}
-
-export const formatIpv6 = (address: bigint): string => {
-  const hex = address.toString(16).padStart(32, '0')
-  return normalizeIpv6(hex.replace(/.{4}(?!$)/g, '$&:'))
-}
+export const formatIpv6 = (address: bigint): string =>
+  ipaddr.fromByteArray([...Buffer.from(address.toString(16).padStart(32, '0'), 'hex')]).toString()
 
 /** Converts `ADDRESS/LENGTH` and ignores the host bits. Undefined if the text is not a CIDR. */
 export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {

@@ -2,6 +2,7 @@
 // index, followed by cached build artefacts ("objects"), each in a directory objects/LABEL.
 
 import { createReadStream } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
 import { describeError } from '../base/describe-error.js'
 import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
@@ -66,9 +67,7 @@ export const readBundleArchive = async (
           return refuse(`it does not begin with ${indexName}`)
         }
 
-        const parts: Buffer[] = []
-        for await (const part of entry.body) parts.push(part)
-        index = parseIndex(Buffer.concat(parts), refuse)
+        index = parseIndex(await buffer(entry.body), refuse)
         continue
       }
 
@@ -86,8 +85,7 @@ export const readBundleArchive = async (
         }
       }
 
-      // Tar type 2 is a symbolic link.
-      if (entry.type === '2') links.add(parts.join('/'))
+      if (entry.type === 'symlink') links.add(parts.join('/'))
     }
   } catch (error) {
     signal?.throwIfAborted()

@@ -70,7 +70,7 @@ export const readBaseImage = async (dir: string): Promise<BaseImage | undefined>
     await withDecompressedContent(path, async (content) => {
       for await (const entry of readTar(content)) {
         paths.add(normalizeArchivePath(entry.path).replace(/^usr\//, ''))
-        if (entry.type === '2') links.add(normalizeArchivePath(entry.path))
+        if (entry.type === 'symlink') links.add(normalizeArchivePath(entry.path))
       }
     })
 

@@ -1,11 +1,7 @@
 // Derives from a cluster which bundle (the set of binaries and images for its machines) it needs.
 
 import { getDefaultArch } from '../base/architecture.js'
-import {
-  getUnrecordedVersions,
-  listAllVersions,
-  toMinorVersion,
-} from '../config/component-versions.js'
+import { listAllVersions, toMinorVersion } from '../config/component-versions.js'
 import { isPinned, isSupported } from '../config/versions.js'
 import { usesIptables } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
@@ -78,26 +74,14 @@ export const getDesiredBundleSpec = (cluster: Cluster): BundleSpec => ({
   componentVersions: listAllVersions(cluster),
 })
 
-/**
- * What a finished bundle was built for. Earlier releases recorded neither the versions of the
- * components nor the optional parts, and had only MetalLB.
- */
+/** What a finished bundle was built for. */
 export const toBundleSpec = ({
   kubernetesVersion,
-  binaries,
-  optional = 'metallb-speaker' in binaries ? ['metallb'] : [],
+  optional,
   kubernetesDigest,
   processor,
-  componentVersions = getUnrecordedVersions(getBundleEtcdMinor({ optional })),
-}: Pick<
-  ReadyBundle,
-  | 'kubernetesVersion'
-  | 'processor'
-  | 'kubernetesDigest'
-  | 'optional'
-  | 'binaries'
-  | 'componentVersions'
->): BundleSpec => ({
+  componentVersions,
+}: ReadyBundle): BundleSpec => ({
   kubernetesVersion,
   optional,
   kubernetesDigest,

@@ -6,11 +6,8 @@ import type { ComponentVersions } from '../model/settings/component-versions.js'
  */
 export interface Bundle {
   kubernetesVersion: string
-  /**
-   * CPU architecture of the binaries. Absent in bundles of earlier releases, which supported only
-   * the local architecture.
-   */
-  processor?: string
+  /** CPU architecture of the binaries. */
+  processor: string
   /** Version of each binary, for example {"kubelet": "v1.36.8"}. */
   versions: Record<string, string>
   /** Debian root file system. Absent in a bundle that was built only for existing hosts. */
@@ -53,9 +50,8 @@ export type Source = 'modules' | 'releases'
 export interface ReadyBundle extends Bundle {
   source: Source
   /** The optional components that it contains, such as `metallb`. */
-  optional?: readonly string[]
-  /** Absent in bundles of earlier releases. */
-  componentVersions?: ComponentVersions
+  optional: readonly string[]
+  componentVersions: ComponentVersions
   /**
    * The cached artefacts that it consists of: directory name to the sha256 of its manifest.json.
    */

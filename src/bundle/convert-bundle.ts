@@ -16,57 +16,15 @@ import { contentKey, readReadyBundle, readyKey, writeReadyBundle } from './ready
 import { ensureRootfs, rootfsLabel } from './rootfs.js'
 import { sameBinariesAs } from './same-binaries.js'
 
-/**
- * The oldest bundle format did not record the versions of its binaries, so they are listed here.
- */
-const oldestFormatVersions: Readonly<Record<string, readonly string[]>> = {
-  'v1.36.3': [
-    'kube-apiserver',
-    'kube-controller-manager',
-    'kube-scheduler',
-    'kube-proxy',
-    'kubelet',
-    'kubeadm',
-    'kubectl',
-  ],
-  'v2.63.0': ['agnhost'],
-  'v2.4.2': ['containerd', 'containerd-shim-runc-v2', 'ctr'],
-  'v1.5.2': ['runc'],
-  'v1.9.1': ['bridge', 'loopback', 'host-local', 'portmap'],
-  'v3.6.16': ['etcd', 'etcdctl', 'etcdutl'],
-  'v1.14.7': ['coredns'],
-  'v0.15.2': ['metallb-controller', 'metallb-speaker'],
-}
-
-/** A bundle as an archive describes it. Its paths are relative: objects/LABEL/FILE. */
-type PreviousBundle = Pick<
-  ReadyBundle,
-  | 'kubernetesVersion'
-  | 'processor'
-  | 'source'
-  | 'binaries'
-  | 'digest'
-  | 'rootfs'
-  | 'images'
-  | 'optional'
-  | 'kubernetesDigest'
-  | 'componentVersions'
-  | 'downloadDigests'
-> &
-  Partial<Pick<ReadyBundle, 'versions'>>
-
 /** The binaries of a bundle that have the pinned version, each with the label of its artefact. */
 export const findReusableBinaries = (
-  { versions, binaries }: Pick<PreviousBundle, 'versions' | 'binaries'>,
+  { versions, binaries }: Pick<ReadyBundle, 'versions' | 'binaries'>,
   pins: Pins,
 ): Map<string, string> => {
   const labels = new Map<string, string>()
   for (const [name, version] of Object.entries(getBinaryVersions(pins))) {
     const label = binaries[name]?.split('/')[1]
-    const isSameVersion = versions
-      ? versions[name] === version
-      : oldestFormatVersions[version]?.includes(name)
-    if (label && isSameVersion) labels.set(name, label)
+    if (label && versions[name] === version) labels.set(name, label)
   }
 
   return labels
@@ -90,11 +48,11 @@ const fetchBinaries = async (
 
 /**
  * Converts the bundle of another quorate version, whose artefacts are in the cache, to a bundle for
- * this version. Needs a network only for missing binaries or Debian packages. `path` is for
- * messages. Throws bundle-archive-lacks-parts.
+ * this version. Its paths are relative: objects/LABEL/FILE. Needs a network only for missing
+ * binaries or Debian packages. `path` is for messages. Throws bundle-archive-lacks-parts.
  */
 export const convertBundle = async (
-  previous: PreviousBundle,
+  previous: ReadyBundle,
   path: string,
   context: Omit<BundleBuildContext, 'pins'>,
   { forLab = true } = {},

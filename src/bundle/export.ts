@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path'
 import { getDefaultArch, toNodeArch } from '../base/architecture.js'
 import { moveIntoPlace } from '../base/atomic-file.js'
 import type { Emit } from '../model/event.js'
-import { ProblemError, problemError } from '../model/problem.js'
+import { combineProblems, problemError } from '../model/problem.js'
 import { type ArchiveIndex, indexName } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
 import type { Cache } from './cache.js'
@@ -86,7 +86,7 @@ export const exportBundle = async (
     ...(signal ? { signal } : {}),
   })
   if (problems.length > 0) {
-    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+    throw combineProblems(problems)
   }
 
   const labels = Object.keys(index.objects).sort()

@@ -4,6 +4,7 @@
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
+import { stepTitles } from '../model/step-titles.js'
 import type { Cache, ProduceOptions } from './cache.js'
 import { computeCacheKey } from './cache-key.js'
 import { buildModule, listPackages, readBuildInputs, readGoVersion } from './go-build.js'
@@ -57,7 +58,7 @@ export const compileModules = async (
   await shownStep(
     emit,
     'bundle/programs',
-    'binaries from Go modules',
+    stepTitles.compiledBinaries,
     async (reportProgress) => {
       const missing = pins.filter((pin) => !findCached(pin))
       if (missing.length === 0) return

@@ -5,10 +5,10 @@
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { canRunLocally, supportedArchitectures, toGoArch } from '../base/architecture.js'
-import { ProblemError, problemError } from '../model/problem.js'
+import { combineProblems, ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, readBundleArchive } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
-import { canBuildBundle, getBundleArchitecture, toBundleSpec } from './bundle-spec.js'
+import { canBuildBundle, toBundleSpec } from './bundle-spec.js'
 import { type Cache, type ProduceOptions, syncTree } from './cache.js'
 import { convertBundle } from './convert-bundle.js'
 import type { ArchiveOptions } from './export.js'
@@ -18,6 +18,7 @@ import { pinsDir as defaultPinsDir } from './pins.js'
 import { shownStep } from './progress.js'
 import { isCurrentReadyFile, listBundlePaths, readObjectDigests, writeReadyFile } from './ready.js'
 import { asDiskFull, requireSpace } from './space.js'
+import { parseStoredBundle } from './stored-bundle.js'
 import { runTar } from './tar-command.js'
 import { verifyObjects } from './verify.js'
 
@@ -54,14 +55,10 @@ export const importBundle = async (
 
   const forLab = mayHaveLabs && canRunLocally(architecture)
 
-  const adaptBundle = (bundle: ReadyBundle): ReadyBundle => ({
-    processor: architecture,
-    ...(forLab ? bundle : withoutLabParts(bundle)),
+  const readyFiles = Object.entries(index.ready).map(([name, content]) => {
+    const bundle = parseReadyFile(content, index, path, architecture)
+    return [name, forLab ? bundle : withoutLabParts(bundle)] as const
   })
-
-  const readyFiles = Object.entries(index.ready).map(
-    ([name, content]) => [name, adaptBundle(parseReadyFile(content, index, path))] as const,
-  )
   const isCurrent = await Promise.all(
     readyFiles.map(([name, bundle]) => isCurrentReadyFile(name, bundle, pinsDir)),
   )
@@ -115,11 +112,7 @@ export const importBundle = async (
       ...(signal ? { signal } : {}),
     })
 
-    if (problems.length > 0) {
-      throw new AggregateError(
-        problems.slice(0, maxReportedProblems).map((problem) => new ProblemError(problem)),
-      )
-    }
+    if (problems.length > 0) throw combineProblems(problems.slice(0, maxReportedProblems))
 
     if (!forLab) for (const label of labels) await recordOwners(join(objectsDir, label))
     await syncTree(scratchDir)
@@ -134,7 +127,7 @@ export const importBundle = async (
         bundle,
         path,
         { cache, dir: pinsDir ?? defaultPinsDir, emit, options },
-        { forLab: forLab && canRunLocally(getBundleArchitecture(bundle)) },
+        { forLab: forLab && canRunLocally(bundle.processor) },
       )
     }
   } catch (error) {
@@ -172,13 +165,18 @@ const withoutLabParts = ({
  * Parses a ready file of an archive. The archive must contain its objects, and its paths must be
  * below them.
  */
-const parseReadyFile = (content: string, { objects }: ArchiveIndex, path: string): ReadyBundle => {
+const parseReadyFile = (
+  content: string,
+  { objects }: ArchiveIndex,
+  path: string,
+  architecture: string,
+): ReadyBundle => {
   const refuse = (reason: string, cause?: unknown): never => {
     throw problemError('invalid-bundle-archive', { path, reason }, { cause })
   }
 
   try {
-    const bundle = JSON.parse(content) as ReadyBundle
+    const bundle = parseStoredBundle(content, architecture)
     const unlisted = Object.keys(bundle.objects).find((label) => !(label in objects))
     if (unlisted) return refuse(`it does not hold ${unlisted}`)
 

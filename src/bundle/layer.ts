@@ -24,8 +24,9 @@ export const getBinaryVersions = ({
     ),
   ])
 
-const renderVersionsFile = (pins: Pins): string =>
-  Object.entries(getBinaryVersions(pins))
+/** The content of the file that lists the versions on a machine. */
+export const formatVersions = (versions: Readonly<Record<string, string>>): string =>
+  Object.entries(versions)
     .map(([name, version]) => `${name} ${version}\n`)
     .join('')
 
@@ -56,7 +57,7 @@ export const buildMachineLayer = async (
 
   const shareDir = join(root, 'usr/local/share/quorate')
   await mkdir(shareDir, { recursive: true })
-  await writeFile(join(shareDir, 'versions'), renderVersionsFile(pins))
+  await writeFile(join(shareDir, 'versions'), formatVersions(getBinaryVersions(pins)))
   if (forLab) {
     await createEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
   }

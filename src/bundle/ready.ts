@@ -9,7 +9,7 @@ import { toNodeArch } from '../base/architecture.js'
 import { replaceFile } from '../base/atomic-file.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError } from '../base/trace.js'
-import { compareVersions } from '../config/version-change.js'
+import { compareVersions } from '../base/version.js'
 import { kubernetesVersions } from '../config/versions.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
 import {
@@ -26,6 +26,7 @@ import { getBinaryVersions } from './layer.js'
 import { manifestName } from './manifest.js'
 import { getPinPlaceholders, moduleDigests, type Pins, pinsDir, readSelectedPins } from './pins.js'
 import { sameBinariesAs } from './same-binaries.js'
+import { parseStoredBundle } from './stored-bundle.js'
 
 /**
  * Increase this if the same pins produce different content. Bundles of older versions are then
@@ -122,9 +123,9 @@ export const readReadyBundle = async (
 ): Promise<ReadyBundle | undefined> => {
   for (const source of sources) {
     try {
-      const stored = JSON.parse(
+      const stored = parseStoredBundle(
         await readFile(join(root, readyFileName(key, source)), 'utf8'),
-      ) as ReadyBundle
+      )
       const bundle = mapPaths(stored, (path) => join(root, path))
       await Promise.all(listBundlePaths(bundle).map((path) => stat(path)))
 
@@ -158,7 +159,7 @@ const listBundlesByArchitecture = async (
 ): Promise<ReadyBundle[]> =>
   (await listStoredBundles(root))
     .map(({ bundle }) => bundle)
-    .filter((bundle) => getBundleArchitecture(bundle) === getBundleArchitecture({ processor }))
+    .filter((bundle) => bundle.processor === getBundleArchitecture({ processor }))
 
 /**
  * The ready bundles with the desired Kubernetes binaries, whatever their other parts, newest

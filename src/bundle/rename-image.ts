@@ -1,4 +1,5 @@
 import { createReadStream } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
 import { readTar } from './tar-read.js'
 import { tarHeader, tarPadding } from './tar-write.js'
 
@@ -32,10 +33,7 @@ export const renameImageArchive = async (archive: string, name: string): Promise
     for await (const { path, body } of readTar(source)) {
       if (path !== 'oci-layout' && path !== 'index.json') break
 
-      const chunks: Buffer[] = []
-      for await (const chunk of body) chunks.push(chunk)
-      const content = Buffer.concat(chunks)
-
+      const content = await buffer(body)
       replacedBytes += toEntry(path, content).length
       entries.push(toEntry(path, path === 'index.json' ? renameIndex(content, name) : content))
     }

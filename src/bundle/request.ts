@@ -1,15 +1,12 @@
 // Sends one HTTP request for a download, with redirects and proxy support. It replaces `fetch`,
 // which ignores HTTPS_PROXY in Node 20.
 
-import { once } from 'node:events'
-import * as http from 'node:http'
-import * as https from 'node:https'
-import type { Duplex } from 'node:stream'
+import type { Socket } from 'node:net'
+import type { buildConnector, Dispatcher } from 'undici'
+import { connectTcp } from '../base/connect-tcp.js'
 import { looksLikeLoopback, stripBrackets } from '../base/host.js'
-import { fallBackTo } from '../base/trace.js'
-import { findProxyInEnvironment } from '../client/proxy.js'
-import { buildProxyAuthHeader, buildTunnelOptions, requestTunnel } from '../client/tunnel.js'
-import { getAgentOptions } from './download-agents.js'
+import { dialThroughProxy, findProxyInEnvironment } from '../client/proxy.js'
+import type { Dial } from '../client/transport.js'
 import { trustedCAs } from './trusted-cas.js'
 
 export interface DownloadResponse {
@@ -23,6 +20,7 @@ export interface DownloadResponse {
 interface RequestOptions {
   method: 'GET' | 'HEAD'
   headers: Record<string, string>
+  /** The only limit on time. It also ends the attempts to connect. */
   signal: AbortSignal
 }
 
@@ -33,106 +31,64 @@ export const findDownloadProxy = (
 ): URL | undefined =>
   looksLikeLoopback(stripBrackets(url.hostname)) ? undefined : findProxyInEnvironment(url, env)
 
-const getHttpModule = ({ protocol }: URL): typeof http | typeof https =>
-  protocol === 'https:' ? https : http
+/** Callers detect a stalled connection sooner. */
+const maxConnectMs = 10 * 60_000
 
-const getTlsOptions = ({ protocol }: URL): https.RequestOptions =>
-  protocol === 'https:' ? { ca: trustedCAs() } : {}
+const createDispatcher = async (signal: AbortSignal): Promise<Dispatcher> => {
+  // Few commands download, and the package takes longer to load than most of them run.
+  const { Agent, buildConnector, Client, interceptors, ProxyAgent } = await import('undici')
+  const ca = trustedCAs().join('\n')
+  const tls = { ca, timeout: maxConnectMs, signal }
+  const startTls = buildConnector(tls)
 
-/** Opens a connection to a server through a proxy (RFC 9110, CONNECT). */
-const openTunnel = async (
-  proxy: URL,
-  { hostname, port }: URL,
-  signal: AbortSignal,
-): Promise<Duplex> => {
-  const request = getHttpModule(proxy).request(proxy, {
-    ...buildTunnelOptions(proxy, `${hostname}:${port || 443}`),
-    signal,
-    ...getAgentOptions(proxy, signal),
-    ...getTlsOptions(proxy),
-  })
+  const connectWith =
+    (dial: Dial): buildConnector.connector =>
+    (target, done) => {
+      const isTls = target.protocol === 'https:'
+      const port = Number(target.port) || (isTls ? 443 : 80)
 
-  const response = await requestTunnel(request)
-  if ('socket' in response) return response.socket
+      dial(target.hostname, port, { timeoutMs: maxConnectMs, signal }).then(
+        (socket) =>
+          isTls
+            ? startTls({ ...target, httpSocket: socket as Socket }, done)
+            : done(null, socket as Socket),
+        (error: Error) => done(error, null),
+      )
+    }
 
-  throw new Error(`the proxy ${proxy.host} returned status ${response.refusal.statusCode}`)
-}
+  // A redirect can lead to a server that needs another proxy, or none.
+  const factory = (origin: string | URL): Dispatcher => {
+    const url = new URL(origin)
+    const proxy = findDownloadProxy(url)
+    if (proxy && url.protocol === 'http:') {
+      return new ProxyAgent({ uri: proxy.href, proxyTunnel: false, proxyTls: tls })
+    }
 
-const send = async (
-  url: URL,
-  { signal, ...options }: RequestOptions,
-): Promise<http.IncomingMessage> => {
-  const proxy = findDownloadProxy(url)
-  const headers = {
-    ...options.headers,
-    host: url.host,
-    ...(proxy && url.protocol === 'http:' ? buildProxyAuthHeader(proxy) : {}),
+    const dial = proxy ? dialThroughProxy(proxy, connectTcp, ca) : connectTcp
+    return new Client(url, { connect: connectWith(dial) })
   }
 
-  const requestOptions = { ...options, headers, signal, ...getTlsOptions(url) }
-  let request: http.ClientRequest
-  if (proxy === undefined) {
-    request = getHttpModule(url).request(url, {
-      ...requestOptions,
-      ...getAgentOptions(url, signal),
-    })
-  } else if (url.protocol === 'http:') {
-    request = getHttpModule(proxy).request(proxy, {
-      ...requestOptions,
-      ...getTlsOptions(proxy),
-      ...getAgentOptions(proxy, signal),
-      path: url.href,
-    })
-  } else {
-    const socket = await openTunnel(proxy, url, signal)
-    request = https.request(url, { ...requestOptions, agent: false, socket } as object)
-  }
-
-  const responseEvent = once(request.end(), 'response')
-  // Later errors also end the body, which reports them.
-  request.on('error', fallBackTo(undefined))
-
-  const [response] = (await responseEvent) as [http.IncomingMessage]
-  return response
+  return new Agent({ factory }).compose(interceptors.redirect({ maxRedirections: 5 }))
 }
-
-const maxRedirects = 5
 
 /** Requests an address and follows redirects. Credentials are sent only to the first server. */
 export const request = async (
   address: string,
   options: RequestOptions,
 ): Promise<DownloadResponse> => {
-  let url = new URL(address)
-  let { headers } = options
-  for (let redirects = 0; ; redirects++) {
-    const response = await send(url, { ...options, headers }).catch((error: unknown) => {
-      throw new Error('the request failed', { cause: error })
+  const { origin, pathname, search } = new URL(address)
+  const dispatcher = await createDispatcher(options.signal)
+
+  const {
+    statusCode: status,
+    headers,
+    body,
+  } = await dispatcher
+    .request({ ...options, origin, path: pathname + search, reset: true })
+    .catch((cause: unknown) => {
+      throw new Error('the request failed', { cause })
     })
-    const { statusCode: status = 0 } = response
-    const { location } = response.headers
-    const isRedirect = status >= 300 && status < 400 && location !== undefined
-    if (!isRedirect || redirects === maxRedirects) {
-      const pairs = Object.entries(response.headers).map(([name, value]): [string, string] => [
-        name,
-        String(value),
-      ])
 
-      return {
-        status,
-        ok: status >= 200 && status < 300,
-        headers: new Headers(pairs),
-        body: response,
-      }
-    }
-
-    response.destroy()
-    const next = new URL(location, url)
-    if (next.origin !== url.origin) {
-      const { authorization: _, ...rest } = headers
-      headers = rest
-    }
-
-    url = next
-  }
+  const pairs = Object.entries(headers).map(([name, value]) => [name, String(value)])
+  return { status, ok: status >= 200 && status < 300, headers: new Headers(pairs), body }
 }

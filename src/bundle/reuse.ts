@@ -8,7 +8,6 @@ import type { ReadyBundle, Source } from './bundle.js'
 import {
   type BundleSpec,
   canBuildBundle,
-  getBundleArchitecture,
   hasDesiredDownloads,
   toBundleSpec,
 } from './bundle-spec.js'
@@ -45,7 +44,7 @@ export const listUsableBundles = async (
 
 /** The binaries of an unpinned Kubernetes version may be any build, so they are never shared. */
 const hasSharedBinary = (bundle: ReadyBundle, name: string, version: string): boolean =>
-  bundle.versions?.[name] === version &&
+  bundle.versions[name] === version &&
   !(bundle.kubernetesDigest && version === bundle.kubernetesVersion)
 
 const collectBinaries = (
@@ -84,7 +83,7 @@ export const findCachedBinaries = async (
 ): Promise<CachedBinaries | undefined> => {
   const bundles = (await listUsableBundles(root, dir))
     .map(({ bundle }) => bundle)
-    .filter((bundle) => getBundleArchitecture(bundle) === pins.processor)
+    .filter((bundle) => bundle.processor === pins.processor)
     .filter((bundle) => hasDesiredDownloads(bundle, desired))
   const unpinnedBinaries = listUnpinnedBinaries(pins)
 

@@ -53,7 +53,7 @@ export const unpackFiles = async (
       signal?.throwIfAborted()
       const path = normalizeArchivePath(entry.path)
       const destination = destinations.get(path)
-      if (destination === undefined || entry.type !== '0') continue
+      if (destination === undefined || entry.type !== 'file') continue
 
       const file = await open(destination, 'w', 0o755)
       try {

@@ -3,6 +3,7 @@
 // (`Part`). A "wait" is a call of `waitForChecks`, which polls checks during a change.
 
 import { connectionRefused, describeError } from '../base/describe-error.js'
+import { joinNames } from '../base/join-names.js'
 import { toPlainLine } from '../base/plain-line.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
@@ -371,5 +372,4 @@ export const formatFindingNames = (findings: readonly Finding[]): string =>
   formatNameList(findings.map(({ name }) => name))
 
 /** Formats names as "a, b and c", and an empty list as "none". */
-export const formatNameList = (names: readonly string[]): string =>
-  names.length < 2 ? (names[0] ?? 'none') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+export const formatNameList = (names: readonly string[]): string => joinNames(names) || 'none'

@@ -1,10 +1,10 @@
 // Health check of kube-proxy, Services and DNS, tested from the nodes themselves. Unlike the test
 // pods, this covers every node, and it detects a failed kube-proxy whose old rules still work.
 
+import { isTimeoutMessage } from '../base/describe-error.js'
 import { nodes } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { NodeServices } from '../observe/live.js'
-import { isTimeoutMessage } from '../observe/restrictions.js'
 import {
   type Check,
   defineCheck,

@@ -1,13 +1,13 @@
 // Health checks of the pod network as a workload sees it. They use the probe pod ("test pod" in
 // messages) that quorate runs on every worker.
 
+import { isTimeoutMessage } from '../base/describe-error.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { Observed } from '../model/observed.js'
 import type { ProblemNameWith } from '../model/problem-data.js'
 import type { Live, ProbeResponse } from '../observe/live.js'
 import { isProbePod, listProbedMachines } from '../observe/probes.js'
-import { isTimeoutMessage } from '../observe/restrictions.js'
 import {
   type Check,
   checkPassed,

@@ -16,11 +16,6 @@ export interface FlagSpec {
    * can be repeated.
    */
   kind?: 'text' | 'count' | 'seconds' | 'list'
-  /**
-   * The long name in an earlier release, such as '--confirm'. It is accepted, but not shown in
-   * help, completion and docs.
-   */
-  alias?: string
 }
 
 export interface ArgumentSpec {

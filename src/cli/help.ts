@@ -1,3 +1,4 @@
+import { Help } from 'commander'
 import { type CommandSpec, exitStatuses, type FlagSpec, type GroupSpec } from './command.js'
 import { displayWidth, type Palette, padTo } from './style.js'
 
@@ -34,24 +35,14 @@ export const formatUsage = (spec: CommandSpec): string => {
   )
 }
 
+const wrapper = Object.assign(new Help(), { displayWidth, minWidthToWrap: 0 })
+
 /** Breaks each line of a text into lines of this width. */
 export const wrapLines = (text: string, width: number): string[] => {
-  const lines: string[] = []
-  for (const paragraph of text.trim().split('\n')) {
-    let line = ''
-    for (const word of paragraph.trim().split(/\s+/)) {
-      if (line && displayWidth(line) + 1 + displayWidth(word) > width) {
-        lines.push(line)
-        line = word
-      } else {
-        line = line ? `${line} ${word}` : word
-      }
-    }
-
-    lines.push(line)
-  }
-
-  return lines
+  const paragraphs = text.trim().split('\n')
+  return paragraphs.flatMap((line) =>
+    wrapper.boxWrap(line.trim().replace(/\s+/g, ' '), width).split('\n'),
+  )
 }
 
 const renderDefinitions = (

@@ -1,4 +1,4 @@
-import { ProblemError, problemError } from '../model/problem.js'
+import { combineErrors, ProblemError, problemError } from '../model/problem.js'
 import type { ImageChange } from '../operate/commands/load-images.js'
 import type { Context } from './context.js'
 import { printStructured } from './output/format.js'
@@ -24,5 +24,5 @@ export const printImageChange = async (
 
   const machine = problems.map((problem) => problem.machine).join(', ')
   const summary = problemError('images-differ-on-machine', { reason: 'see above' }, { machine })
-  throw new AggregateError([...problems.map((problem) => new ProblemError(problem)), summary])
+  throw combineErrors([...problems.map((problem) => new ProblemError(problem)), summary])
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join, resolve } from 'node:path'
-import type { KubeconfigSource } from '../discover/kubeconfig-files.js'
+import type { KubeconfigSource } from '../client/kubeconfig-files.js'
 import { problemError } from '../model/problem.js'
 import type { CommandInput, FlagSpec } from './command.js'
 import type { Context } from './context.js'

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { readTextFileSync } from '../base/text.js'
 import { discardError } from '../base/trace.js'
 import { mayHoldSecret } from '../config/redact.js'
 import type { Position } from '../model/problem.js'
@@ -14,7 +14,7 @@ export const createLineReader = (cwd: string): ((position: Position) => string |
     let lines = files.get(position.file)
     if (!lines) {
       try {
-        lines = readFileSync(resolve(cwd, position.file), 'utf8').split('\n')
+        lines = readTextFileSync(resolve(cwd, position.file)).split('\n')
       } catch (error) {
         discardError(error)
         lines = []

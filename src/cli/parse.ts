@@ -7,7 +7,7 @@ import { problemError } from '../model/problem.js'
 import type { CommandSpec, FlagSpec, GroupSpec } from './command.js'
 import { commonFlags } from './help.js'
 import { findUnknownCommand } from './unknown-command.js'
-import { flagKey, longFlag, takesValue } from './usage.js'
+import { longFlag } from './usage.js'
 
 /** Result of parsing a command line. */
 export type ParsedCommandLine =
@@ -20,13 +20,6 @@ const addFlags = (command: Command, flags: readonly FlagSpec[]): void => {
       command.option(flag.flags, flag.about, (value, earlier: string[] = []) => [...earlier, value])
     } else if (!flag.flags.includes('--help')) {
       command.option(flag.flags, flag.about)
-    }
-
-    if (flag.alias) {
-      command.option(takesValue(flag) ? `${flag.alias} <value>` : flag.alias)
-      command.on(`option:${flag.alias.slice(2)}`, (value?: string) =>
-        command.setOptionValueWithSource(flagKey(flag), value ?? true, 'cli'),
-      )
     }
   }
 

@@ -1,3 +1,4 @@
+import stringWidth from 'fast-string-width'
 import type { Sink } from './context.js'
 
 const ansiCodes = {
@@ -43,43 +44,25 @@ export const shouldUseColour = (
   return sink.isTTY === true && env.TERM !== 'dumb'
 }
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: an escape sequence begins with the control character ESC
-const escapes = /\x1b\[[0-9;?]*[A-Za-z]/g
-
-export const stripStyle = (text: string): string => text.replace(escapes, '')
-
-/**
- * Number of terminal columns of a text. quorate's own texts contain no wide characters, and machine
- * names are DNS labels.
- */
-export const displayWidth = (text: string): number => [...stripStyle(text)].length
+/** Number of terminal columns of a text. A control character can stand in for a space. */
+export const displayWidth = (text: string): number => stringWidth(text, { controlWidth: 1 })
 
 export const padTo = (text: string, width: number): string =>
   text + ' '.repeat(Math.max(0, width - displayWidth(text)))
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: an escape sequence begins with the control character ESC
+const escapeOrCharacter = /\x1b\[[0-9;?]*[A-Za-z]|./gsu
 
 /** Truncates plain or coloured text with an ellipsis. Colours before that point are closed. */
 export const truncateTo = (text: string, width: number): string => {
   if (displayWidth(text) <= width) return text
   if (width <= 0) return ''
 
-  let remaining = width - 1
-  let result = ''
-  let coloured = false
-
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: as above
-  for (const part of text.split(/(\x1b\[[0-9;?]*[A-Za-z])/)) {
-    if (part.startsWith('\x1b[')) {
-      result += part
-      coloured = true
-      continue
-    }
-
-    const characters = [...part]
-    result += characters.slice(0, remaining).join('')
-    if (characters.length > remaining) break
-
-    remaining -= characters.length
+  let start = ''
+  for (const [part] of text.matchAll(escapeOrCharacter)) {
+    if (displayWidth(start + part) >= width) break
+    start += part
   }
 
-  return `${result}…${coloured ? '\x1b[0m' : ''}`
+  return `${start}…${start.includes('\x1b[') ? '\x1b[0m' : ''}`
 }

@@ -23,7 +23,6 @@ export const parseVersionArgument = (text: unknown): string | undefined => {
 
 export const architectureFlag = {
   flags: '--arch <architecture>',
-  alias: '--processor',
   about:
     'Architecture of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',
   choices: ['amd64', 'arm64'],

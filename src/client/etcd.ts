@@ -24,7 +24,8 @@ import {
 } from './etcd-status.js'
 import { encodeBytes, parseInt64, toDecimalId, toHexId } from './etcd-value.js'
 import { type EtcdWatchMessage, type EtcdWatchOptions, watchKeys } from './etcd-watch.js'
-import { type CallOptions, HttpClient } from './http.js'
+import { HttpClient } from './http.js'
+import type { CallOptions } from './http-message.js'
 import type { ReadPass } from './read-pass.js'
 import type { Dial, TlsIdentity } from './transport.js'
 

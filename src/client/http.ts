@@ -10,60 +10,19 @@ import {
 } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
 import { isAfresh } from '../base/afresh.js'
-import { describeError } from '../base/describe-error.js'
+import { describeError, describeTimeout } from '../base/describe-error.js'
 import { readIdleMs } from '../base/idle-time.js'
 import { discardError } from '../base/trace.js'
 import { whileWaiting } from '../base/waiting.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { DefaultDeadline } from './default-deadline.js'
+import type { CallOptions, HttpRequest, HttpResponse } from './http-message.js'
 import { minConnectMs, ReadChannel } from './read-channel.js'
 import { isProbe, isRead, type ReadPass } from './read-pass.js'
 import { ResponseBody } from './response-body.js'
 import { type ReadProgress, SharedRead } from './shared-read.js'
 import { describeRequest, traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
-
-export interface CallOptions {
-  /** Deadline for the whole call, from dial to the last byte. Default: that of the client. */
-  deadlineMs?: number
-  /**
-   * Deadline for dial and TLS together. Default 3/4 of the whole deadline, so the phase that failed
-   * is always known.
-   */
-  connectMs?: number
-  signal?: AbortSignal
-}
-
-export interface HttpRequest extends CallOptions {
-  method: string
-  /** Path with query. */
-  path: string
-  headers?: Record<string, string>
-  /** Strings and bytes are sent unchanged, other values as JSON. */
-  body?: unknown
-  /**
-   * The request can be sent again if a reused connection turns out to be closed. Default: true for
-   * GET and HEAD.
-   */
-  repeatable?: boolean
-  /** The request changes nothing, although neither its method nor its path says so. */
-  readOnly?: boolean
-  /** The deadline starts again whenever a part of the response arrives. */
-  resetDeadlineOnData?: boolean
-}
-
-export interface Timing {
-  /** From the start to the last byte. Over HTTP/2, it starts when the connection is open. */
-  ms: number
-  /** The part of `ms` in which this process was computing, and could not notice a response. */
-  busyMs: number
-}
-
-export interface HttpResponse extends Timing {
-  status: number
-  headers: IncomingHttpHeaders
-  body: Buffer
-}
 
 /** A response whose body is streamed. Ends when the reader stops or the server closes it. */
 export interface HttpStream {
@@ -390,7 +349,7 @@ export class HttpClient {
       })
 
     const expire = (reason: string) => abort(createError(state.phase, reason, { timedOut: true }))
-    const timer = setTimeout(() => expire(`no answer within ${deadlineMs} ms`), deadlineMs)
+    const timer = setTimeout(() => expire(describeTimeout(deadlineMs)), deadlineMs)
     const onAbort = () => abort(options.signal?.reason as Error)
     options.signal?.addEventListener('abort', onAbort, { once: true })
     const clearDeadline = () => clearTimeout(timer)

@@ -1,6 +1,6 @@
 import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
-import type { HttpResponse } from './http.js'
+import type { HttpResponse } from './http-message.js'
 import type { Status } from './kubernetes-object.js'
 import { TransportError } from './transport.js'
 

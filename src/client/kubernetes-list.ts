@@ -1,6 +1,7 @@
 import { afresh } from '../base/afresh.js'
 import { discardError } from '../base/trace.js'
-import type { CallOptions, HttpClient } from './http.js'
+import type { HttpClient } from './http.js'
+import type { CallOptions } from './http-message.js'
 import { ApiError, parseJsonResponse } from './kubernetes-error.js'
 import type { KubernetesList, KubernetesObject } from './kubernetes-object.js'
 

@@ -3,7 +3,7 @@
 
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { discardError } from '../base/trace.js'
-import type { CallOptions } from './http.js'
+import type { CallOptions } from './http-message.js'
 import type { KubernetesClient } from './kubernetes.js'
 import type { Secret } from './kubernetes-config.js'
 import { getObjectKey, type KubernetesObject } from './kubernetes-object.js'

@@ -1,6 +1,7 @@
 import type { PeerCertificate } from 'node:tls'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { type CallOptions, HttpClient, type HttpResponse, type Timing } from './http.js'
+import { HttpClient } from './http.js'
+import type { CallOptions, HttpResponse, Timing } from './http-message.js'
 import type { ApiResourceList } from './kubernetes-discovery.js'
 import { ApiError, parseApiError, parseJsonResponse } from './kubernetes-error.js'
 import { type ListOptions, listObjects } from './kubernetes-list.js'

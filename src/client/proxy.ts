@@ -1,12 +1,12 @@
 // Support for outbound HTTP proxies: HTTPS_PROXY, HTTP_PROXY, NO_PROXY and CONNECT tunnels.
 
+import { once } from 'node:events'
 import { request } from 'node:http'
 import { BlockList, isIP } from 'node:net'
-import { describeError } from '../base/describe-error.js'
+import { describeError, describeTimeout } from '../base/describe-error.js'
 import { stripBrackets } from '../base/host.js'
 import { type CallState, EndpointAgent } from './connection.js'
 import type { Dial } from './transport.js'
-import { buildTunnelOptions, requestTunnel } from './tunnel.js'
 
 /**
  * Whether an entry of NO_PROXY matches a URL. An entry is `*`, a name with its subdomains, an
@@ -58,6 +58,12 @@ export const findProxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | 
 export const findConnectProxy = (url: URL, env: NodeJS.ProcessEnv): URL | undefined =>
   url.protocol === 'https:' ? findProxyInEnvironment(url, env) : undefined
 
+/** Empty if the URL of the proxy has no user name. */
+export const buildProxyAuthHeader = ({ username, password }: URL): Record<string, string> => {
+  const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString('base64')
+  return username === '' ? {} : { 'proxy-authorization': `Basic ${credentials}` }
+}
+
 /**
  * Connects through a proxy with CONNECT (RFC 9110, section 9.3.6). `caBundle` verifies the
  * certificate of an https:// proxy.
@@ -83,14 +89,16 @@ export const dialThroughProxy =
 
     const connectRequest = request({
       ...proxyAddress,
-      ...buildTunnelOptions(proxy, target),
+      method: 'CONNECT',
+      path: target,
+      headers: { host: target, ...buildProxyAuthHeader(proxy) },
       agent,
       call,
       signal,
     } as object)
 
     const timer = setTimeout(
-      () => connectRequest.destroy(new Error(`no answer within ${timeoutMs} ms`)),
+      () => connectRequest.destroy(new Error(describeTimeout(timeoutMs))),
       timeoutMs,
     )
     connectRequest.on('close', () => clearTimeout(timer))
@@ -99,10 +107,11 @@ export const dialThroughProxy =
       throw new Error(`the proxy ${proxy.host}: ${reason}`)
     }
 
-    const response = await requestTunnel(connectRequest).catch((error: unknown) =>
+    const [response, socket] = await once(connectRequest.end(), 'connect').catch((error: unknown) =>
       fail(describeError(error)),
     )
-    if ('socket' in response) return response.socket
+    if (response.statusCode === 200) return socket
 
-    return fail(`${response.refusal.statusCode} ${response.refusal.statusMessage}`)
+    socket.destroy()
+    return fail(`${response.statusCode} ${response.statusMessage}`)
   }

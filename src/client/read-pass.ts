@@ -1,7 +1,7 @@
 // What the clients of one read-only pass remember, so that no read is sent twice.
 
 import { getOrCreate } from '../base/get-or-create.js'
-import type { HttpRequest, HttpResponse } from './http.js'
+import type { HttpRequest, HttpResponse } from './http-message.js'
 import type { SharedRead } from './shared-read.js'
 
 /** The lists of a very large cluster are read again instead of filling the memory. */

@@ -1,6 +1,7 @@
 // One read for which several callers wait, each with its own deadline and signal.
 
-import type { HttpRequest, HttpResponse } from './http.js'
+import { describeTimeout } from '../base/describe-error.js'
+import type { HttpRequest, HttpResponse } from './http-message.js'
 import { type Phase, TransportError } from './transport.js'
 
 /** How the sender of a read reports its progress. A read has no deadline of its own. */
@@ -87,12 +88,12 @@ export class SharedRead {
 
       const requireConnection = (): void => {
         const { phase } = this.#progress.state
-        if (phase === 'dial') expire(`no answer within ${connectMs} ms`, false)
+        if (phase === 'dial') expire(describeTimeout(connectMs), false)
         if (phase === 'tls') expire(`no TLS handshake within ${connectMs} ms`, false)
       }
 
       const onAbort = (): void => fail(signal?.reason)
-      const timer = setTimeout(() => expire(`no answer within ${deadlineMs} ms`, true), deadlineMs)
+      const timer = setTimeout(() => expire(describeTimeout(deadlineMs), true), deadlineMs)
       const connectTimer = setTimeout(requireConnection, connectMs)
       const caller: Caller = {
         onRepeat: () => connectTimer.refresh(),

@@ -1,6 +1,7 @@
 // The versions of containerd, runc, etcd and CoreDNS. A new cluster gets the newest pinned ones. A
 // running cluster holds its versions until an upgrade, or until its file names others.
 
+import { isNewerVersion } from '../base/version.js'
 import type { Cluster } from '../model/cluster.js'
 import {
   type ComponentVersions,
@@ -30,8 +31,6 @@ export const pinnedModules: Readonly<Record<VersionedComponent, Record<string, s
 }
 
 type VersionedCluster = Pick<Cluster, 'etcd' | 'componentVersions' | 'heldVersions'>
-
-const { compare } = new Intl.Collator('en', { numeric: true })
 
 /** Returns 2.4 for 2.4.4. */
 export const toMinorVersion = (version: string): string => version.replace(/\.\d+$/, '')
@@ -101,7 +100,7 @@ export const listOutdatedComponents = (cluster: VersionedCluster): OutdatedCompo
 
   return versionedComponents
     .map((name) => ({ name, version: versions[name], pinned: pinned[name] }))
-    .filter(({ version, pinned }) => compare(pinned, version) > 0)
+    .filter(({ version, pinned }) => isNewerVersion(pinned, version))
 }
 
 /**

@@ -2,11 +2,12 @@
 // addresses while the file is loaded.
 
 import { describeError } from '../base/describe-error.js'
+import { joinNames } from '../base/join-names.js'
 import { type Resolve, resolveLocally } from '../base/resolve.js'
 import type { Cluster } from '../model/cluster.js'
 import { errorAt, type Finding } from './finding.js'
 import { explainInvalidDnsName } from './rules/names.js'
-import { joinNames, machinePath } from './rules/rule.js'
+import { machinePath } from './rules/rule.js'
 import type { Wire } from './v1alpha1.js'
 
 /** The address of a host name in a cluster file, or the reason why it has none. */

@@ -2,10 +2,8 @@
 // converts it to a `Cluster`, and runs the cross-field rules. A "located" result can also map later
 // findings to a line and column.
 
-import { readFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { type Document, LineCounter, parseDocument, visit, type YAMLError } from 'yaml'
-import { discardError } from '../base/trace.js'
+import { readTextFile, readTextFileSync } from '../base/text.js'
 import type { Cluster, HostedControlPlane } from '../model/cluster.js'
 import { type Position, type Problem, problem } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -131,7 +129,7 @@ const readHostCluster = (
 
   let text: string
   try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(readFileSync(hostFile))
+    text = readTextFileSync(hostFile)
   } catch (error) {
     return reportUnusable(describeReadError(error))
   }
@@ -269,21 +267,11 @@ export const loadLocatedFile = async (
   find?: FindHost,
   findSpecs?: FindRecordedSpecs,
 ): Promise<ClusterLoadResult> => {
-  let bytes: Buffer
-  try {
-    bytes = await readFile(path)
-  } catch (error) {
-    const reason = describeReadError(error)
-    return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
-  }
-
   let text: string
   try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes)
+    text = await readTextFile(path)
   } catch (error) {
-    discardError(error)
-    const isUtf16 = ['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))
-    const reason = isUtf16 ? 'it is UTF-16 text; save it as UTF-8' : 'it is not UTF-8 text'
+    const reason = describeReadError(error)
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
   }
 

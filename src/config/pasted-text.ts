@@ -36,7 +36,7 @@ const findStrayCharacter = (text: string): PasteArtifact | undefined => {
     // The lexer also yields markers that are not in the text.
     if (!text.startsWith(token, offset)) continue
 
-    const isExempt = /^[#"']/.test(token) || (offset === 0 && token === '\ufeff')
+    const isExempt = /^[#"']/.test(token)
     for (const { pattern, name, fix } of isExempt ? [] : characters) {
       const match = pattern.exec(token)
       if (match) {
@@ -65,6 +65,15 @@ export const findPasteArtifact = (text: string): PasteArtifact | undefined => {
       offset: fence.index,
       found: 'a Markdown code fence',
       fix: `keep only the lines between the two ${fence[0]}`,
+    }
+  }
+
+  const undecodedOffset = text.indexOf('\ufffd')
+  if (undecodedOffset !== -1) {
+    return {
+      offset: undecodedOffset,
+      found: 'a byte that is not UTF-8',
+      fix: 'save the file as UTF-8',
     }
   }
 

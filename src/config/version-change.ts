@@ -1,12 +1,6 @@
+import { compareVersions } from '../base/version.js'
 import { type Problem, problem } from '../model/problem.js'
 import { knownVersions, parseVersion } from './versions.js'
-
-/** Positive if `a` is newer than `b`. */
-export const compareVersions = (a: string, b: string): number => {
-  const versionA = parseVersion(a)
-  const versionB = parseVersion(b)
-  return versionA.minor - versionB.minor || versionA.patch - versionB.patch
-}
 
 /**
  * Returns the newest pinned version to which a cluster can change in one upgrade. Undefined if

@@ -4,10 +4,9 @@
 import { readFile } from 'node:fs/promises'
 import { isMapping } from '../base/merge.js'
 import { discardError } from '../base/trace.js'
-import { type KubeconfigFields, readPemField } from '../client/kubeconfig.js'
+import { getText, type KubeconfigFields, readPemField } from '../client/kubeconfig.js'
 import type { RequestDefaults } from '../client/transport.js'
 import { type ExecConfig, runCredentialPlugin } from './credential-plugin.js'
-import { getText } from './kubeconfig-files.js'
 
 type Headers = NonNullable<RequestDefaults['headers']>
 

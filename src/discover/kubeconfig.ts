@@ -2,13 +2,13 @@
 
 import { stringify } from 'yaml'
 import { groupBy } from '../base/group-by.js'
+import type { KubeconfigSource } from '../client/kubeconfig-files.js'
 import { listMirrorPods } from '../doctor/live/topology.js'
 import type { DiscoveredApi, DiscoveredHost, Discovery } from '../model/discovery.js'
 import type { Emit } from '../model/event.js'
 import { discoverApi } from './api.js'
 import type { ApiTarget } from './api-client.js'
 import { discoverEndpoint } from './endpoint.js'
-import type { KubeconfigSource } from './kubeconfig-files.js'
 import { loadKubeconfig, rejectKubeconfig } from './load-kubeconfig.js'
 
 interface DiscoveryOptions extends Omit<KubeconfigSource, 'path'> {

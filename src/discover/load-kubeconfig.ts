@@ -7,17 +7,14 @@ import { looksLikeLoopback, stripBrackets } from '../base/host.js'
 import { escapeUnprintable } from '../base/printable.js'
 import { trustedCAs } from '../bundle/trusted-cas.js'
 import type { KubeconfigFields } from '../client/kubeconfig.js'
+import { getText, skipsVerification } from '../client/kubeconfig.js'
+import { isList, type KubeconfigSource, selectContext } from '../client/kubeconfig-files.js'
 import { ApiError } from '../client/kubernetes-error.js'
 import { dialThroughProxy, findConnectProxy } from '../client/proxy.js'
 import type { ApiCredentials, Dial, RequestDefaults, TlsIdentity } from '../client/transport.js'
 import { dialDirectly } from '../machine/dial.js'
+import { formatShellCommand } from '../machine/process.js'
 import { ProblemError, problem } from '../model/problem.js'
-import {
-  formatKubectlCommand,
-  getText,
-  type KubeconfigSource,
-  selectContext,
-} from './kubeconfig-files.js'
 import {
   buildBasicAuthHeader,
   buildImpersonationHeaders,
@@ -53,6 +50,14 @@ export interface Kubeconfig {
   logIn(signal?: AbortSignal): Promise<ExpiringCredentials>
 }
 
+/** The start of a shell command that runs kubectl, whose --kubeconfig takes no list. */
+export const formatKubectlCommand = (source: KubeconfigSource): string => {
+  const path = formatShellCommand([source.path])
+  const command = isList(source) ? `KUBECONFIG=${path} kubectl` : `kubectl --kubeconfig ${path}`
+
+  return source.context ? `${command} --context ${formatShellCommand([source.context])}` : command
+}
+
 /** Returns a handler that throws kubeconfig-not-usable, or the reason of the signal. */
 export const rejectKubeconfig =
   (source: KubeconfigSource, signal?: AbortSignal) =>
@@ -67,15 +72,6 @@ export const rejectKubeconfig =
     const diagnosis = { causes: [], hint: `test it: ${formatKubectlCommand(source)} get nodes` }
     throw new ProblemError({ ...problem('kubeconfig-not-usable', data), diagnosis }, { cause })
   }
-
-/** kubectl reads YAML 1.1, which has more words for true and false. */
-const skipsVerification = (cluster: KubeconfigFields): boolean => {
-  const value = String(cluster['insecure-skip-tls-verify'] ?? false)
-  if (/^(true|yes|y|on)$/i.test(value)) return true
-  if (/^(false|no|n|off)$/i.test(value)) return false
-
-  throw new Error('its field insecure-skip-tls-verify is neither true nor false')
-}
 
 /**
  * Without a scheme, kubectl uses http:// and drops the credentials. That can work only for a
@@ -142,7 +138,7 @@ const buildClusterInfo = (cluster: KubeconfigFields, ca: string | undefined): Ku
 
 /** Contacts nothing. Throws an Error with the reason. */
 export const loadKubeconfig = async (source: KubeconfigSource): Promise<Kubeconfig> => {
-  const { cluster, user: userEntry, ...names } = await selectContext(source)
+  const { cluster, user: userEntry, namespace: _, ...names } = await selectContext(source)
   const user = userEntry ?? {}
   requireUsableUser(user)
 

@@ -43,8 +43,9 @@ export interface SourceFile {
    */
   host?: string | undefined
   path: string
-  /** As it is on the disk, also with CRLF or a byte order mark, unless it has an `origin`. */
+  /** As it is on the disk, also with CRLF, unless it has an `origin`. Without a byte order mark. */
   text: string
+  hasByteOrderMark?: true
   /** True if the file was found in a directory instead of being named by the user. */
   isFound?: true
   origin?: Origin

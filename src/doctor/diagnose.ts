@@ -8,6 +8,7 @@ import { escapeUnprintable } from '../base/printable.js'
 import type { Discovery } from '../model/discovery.js'
 import type { SourceFile } from './analyzer.js'
 import { analyzers, rules } from './analyzers.js'
+import { listMarkedPaths, withoutByteOrderMarks } from './byte-order-marks.js'
 import { findCoverageGaps, findUnrecognisedInput } from './coverage-gaps.js'
 import { restateForTemplate, warnAboutQuotes } from './embedded/restate.js'
 import { withOuterPaths } from './embedded/unpack.js'
@@ -61,6 +62,8 @@ export interface Analysis {
   /** The most serious first. */
   mistakes: EvaluatedMistake[]
   hide: Redaction
+  /** The files that begin with a byte order mark. */
+  markedPaths: string[]
 }
 
 /** From the least to the most serious. */
@@ -262,7 +265,7 @@ export const analyzeDiscovery = (
   ignore: readonly string[] = [],
   apiBackends: readonly string[] = [],
 ): Analysis => {
-  const sites = openSites(discovery, apiBackends)
+  const sites = openSites(withoutByteOrderMarks(discovery), apiBackends)
   const results = sites.map(applyRules)
   const redaction = createRedaction([...new Set(sites.flatMap(listQuotableTexts))])
 
@@ -293,7 +296,12 @@ export const analyzeDiscovery = (
     ...(unrelated > 0 ? { unrelated } : {}),
   }
 
-  return { diagnosis, mistakes: evaluated, hide: redaction }
+  return {
+    diagnosis,
+    mistakes: evaluated,
+    hide: redaction,
+    markedPaths: listMarkedPaths(discovery),
+  }
 }
 
 export const diagnoseDiscovery = (

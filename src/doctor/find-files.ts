@@ -2,32 +2,25 @@
 // doctor. Those are often copies, in other directories than on the host.
 
 import { posix } from 'node:path'
+import picomatch from 'picomatch'
+import { memoizeByText } from '../base/memoize.js'
 import type { SourceFile } from './analyzer.js'
+import { InputLimitError, limits } from './limits.js'
 
-/** Matches one name against `*` and `?`, without the backtracking of a regular expression. */
-export const matchesGlob = (pattern: string, name: string): boolean => {
-  let patternIndex = 0
-  let nameIndex = 0
-  let lastStarIndex = -1
-  let resumeIndex = 0
-  while (nameIndex < name.length) {
-    if (pattern[patternIndex] === '*') {
-      lastStarIndex = patternIndex++
-      resumeIndex = nameIndex
-    } else if (pattern[patternIndex] === '?' || pattern[patternIndex] === name[nameIndex]) {
-      patternIndex++
-      nameIndex++
-    } else if (lastStarIndex < 0) {
-      return false
-    } else {
-      // Let the last `*` consume one more character.
-      patternIndex = lastStarIndex + 1
-      nameIndex = ++resumeIndex
-    }
+/** Only `*`, `?` and `[...]` have a meaning, as in glob(3) and Python's fnmatch. */
+const compileGlob = memoizeByText((pattern) => {
+  if (pattern.split(/\*+/).length > limits.wildcards + 1) {
+    throw new InputLimitError(`it has a pattern with more than ${limits.wildcards} wildcards`)
   }
 
-  return [...pattern.slice(patternIndex)].every((character) => character === '*')
-}
+  const options = { dot: true, nobrace: true, noextglob: true, nonegate: true, posix: true }
+  return picomatch(pattern.replace(/[()|"]/g, '\\$&'), options)
+}, 1000)
+
+const isGlobPattern = (pattern: string): boolean => /[*?]|\[.+\]/.test(pattern)
+
+export const matchesGlob = (pattern: string, name: string): boolean =>
+  pattern === name || (isGlobPattern(pattern) && compileGlob(pattern)(name))
 
 export const templateSuffix = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
 
@@ -71,7 +64,7 @@ export const findFiles = (
     posix.isAbsolute(pattern) ? pattern : posix.join(directory, pattern),
   )
   const patternSegments = toReversedSegments(pattern)
-  const isGlob = /[*?]/.test(patternSegments[0] ?? '')
+  const isGlob = isGlobPattern(patternSegments[0] ?? '')
 
   const getScore = (file: SourceFile): number => {
     const segments = toReversedSegments(file.path)
@@ -103,7 +96,7 @@ export const findFiles = (
     .map(({ file }) => file)
 
   // Several copies are ambiguous. Accept only the nearest one embedded in the same outer file.
-  if (matches.length > 1 && !/[*?]/.test(pattern)) {
+  if (matches.length > 1 && !isGlobPattern(pattern)) {
     return matches
       .filter((file) => Number.isFinite(getLineDistance(file, from)))
       .sort((a, b) => getLineDistance(a, from) - getLineDistance(b, from))

@@ -9,6 +9,8 @@ export const limits = {
   nesting: 32,
   /** Included files for one configuration. */
   includes: 1000,
+  /** `*` in one name of a pattern. Each multiplies the time that a mismatch can take. */
+  wildcards: 4,
   /** Configurations in one script, manifest or Markdown document. */
   embedded: 200,
   /** In one YAML document. */

@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { dirname, join, normalize, resolve } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 import { describeError } from '../base/describe-error.js'
 import { escapeUnprintable } from '../base/printable.js'
 import type { DiscoveredHost, Discovery } from '../model/discovery.js'
@@ -134,9 +135,8 @@ const ignoredExtensions =
 
 const findEncodingProblem = (bytes: Buffer): string | undefined => {
   if (bytes.length > limits.fileBytes) return fileTooLargeReason
-  if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) {
-    return 'it is in UTF-16; save it as UTF-8'
-  }
+  // haproxy, keepalived and systemd would not read it.
+  if (getBOMEncoding(bytes)?.startsWith('utf-16')) return 'it is in UTF-16; save it as UTF-8'
   if (bytes.includes(0)) return notTextReason
 
   return bytes.includes('\r') && !bytes.includes('\n')

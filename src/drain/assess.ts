@@ -11,7 +11,7 @@ import {
   podName,
 } from '../client/kubernetes-pod.js'
 import type { Loss } from '../model/plan.js'
-import { type Problem, ProblemError } from '../model/problem.js'
+import { combineErrors, type Problem, ProblemError } from '../model/problem.js'
 import {
   type BlockedEviction,
   isBlockedForGood,
@@ -298,5 +298,5 @@ export const requireDrainable = (
   const errors = [...obstacles, ...lossProblems].map((problem) => new ProblemError(problem))
 
   if (errors.length === 1) throw errors[0]
-  if (errors.length > 1) throw new AggregateError(errors)
+  if (errors.length > 1) throw combineErrors(errors)
 }

@@ -51,6 +51,7 @@ export const createFaultRecord = (
     victims: victims.map((victim) => victim.name),
     domains: spec.lost(victims, environment.cluster),
     budgets: environment.predict(spec).budgets,
+    limits: {},
     moments: { plannedMs: monotonicMs() },
     effectProof: pendingProof,
     undoProof: pendingProof,

@@ -178,12 +178,12 @@ const checkClient = (
   )
 }
 
-/** Returns at most one reason for each client. Records of earlier releases have no `limits`. */
+/** Returns at most one reason for each client. */
 export const checkClients = (
   fault: Fault,
   allSeries: readonly Series[],
   phases: PhaseTimes,
 ): Reason[] =>
-  Object.entries(fault.limits ?? {}).flatMap(
+  Object.entries(fault.limits).flatMap(
     ([client, { ms }]) => checkClient(fault, client, ms, allSeries, phases) ?? [],
   )

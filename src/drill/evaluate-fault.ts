@@ -1,3 +1,4 @@
+import { joinNames } from '../base/join-names.js'
 import { checkClients } from './evaluate-clients.js'
 import { evaluateVipHolders } from './evaluate-holders.js'
 import { evaluateHistory } from './history/evaluate.js'
@@ -19,7 +20,6 @@ import {
 import { buildEmptyFaultReport, type FaultRecord, readFaultRecord, readSamples } from './record.js'
 import { evaluateApplication } from './report/application-verdict.js'
 import type { FaultReport, FaultTimes, Reason, Timeline } from './report/drill-report.js'
-import { joinWithAnd } from './report/format.js'
 import { listMachineDomains } from './report/machine-domains.js'
 import { evaluateFault, getPrimaryProbe, type UnevaluatedFault } from './report/verdict.js'
 
@@ -122,7 +122,7 @@ export const evaluateRecordedFault = async ({
     domains: record.domains,
     ...(record.apiExpected ? { apiExpected: record.apiExpected } : {}),
     measured,
-    ...(record.limits ? { limits: record.limits } : {}),
+    limits: record.limits,
     ...(hasOutage && planned.findings ? { explainedBy: planned.findings } : {}),
     times: getFaultTimes(record),
     effectProof: record.effectProof,
@@ -147,14 +147,14 @@ const listBlindSpots = (record: FaultRecord): Reason[] => {
   const { mayHold, owners, unwatched, unread, untestedEndpoint } = record
   const reasons: Reason[] = []
   if (unwatched) {
-    const says = `it is unknown whether ${joinWithAnd(unwatched)} held the virtual IP`
+    const says = `it is unknown whether ${joinNames(unwatched)} held the virtual IP`
     reasons.push({ kind: 'virtual-ip-unknown', says })
   } else if (mayHold.length > 0 && owners.length === 0) {
     reasons.push({ kind: 'virtual-ip-unknown', says: 'no holder of the virtual IP was seen' })
   }
 
   if (unread) {
-    const says = `the written data could not be read from ${joinWithAnd(unread)}`
+    const says = `the written data could not be read from ${joinNames(unread)}`
     reasons.push({ kind: 'safety-unknown', says })
   }
 

@@ -5,7 +5,6 @@ import { buildEmptyFaultReport, type DrillHead, type PlannedFault } from './reco
 import { evaluateApplications } from './report/application-verdict.js'
 import { assembleReport } from './report/assemble.js'
 import type { DrillReport, FaultReport } from './report/drill-report.js'
-import { withFixedTiming } from './report/fixed-timing.js'
 import { mergeRepeats } from './report/repeats.js'
 import { evaluateFault } from './report/verdict.js'
 
@@ -109,7 +108,7 @@ export const evaluateRun = async (
     {
       quorate: head.quorate,
       cluster: head.about,
-      timing: withFixedTiming(head.timing),
+      timing: head.timing,
       computer: head.computer,
       ...(head.load ? { load: head.load } : {}),
       ...(head.untried ? { untried: head.untried } : {}),

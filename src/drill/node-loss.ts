@@ -3,6 +3,7 @@
 
 import { monotonicMs, pause } from '../base/clock.js'
 import { describeError } from '../base/describe-error.js'
+import { joinNames } from '../base/join-names.js'
 import { whileWaiting } from '../base/waiting.js'
 import { type Cluster, isNode, type MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
@@ -10,7 +11,7 @@ import type { DrillEnvironment } from './environment.js'
 import type { FaultSpec } from './faults/fault.js'
 import { isMachineLoss } from './faults/machine-loss.js'
 import type { Proof } from './report/drill-report.js'
-import { formatMs, joinWithAnd } from './report/format.js'
+import { formatMs } from './report/format.js'
 import { listMachineDomains } from './report/machine-domains.js'
 import { getPodExclusionMs } from './wait-for-applications.js'
 import { holdLimitMs, holdMargin } from './wait-for-outage-end.js'
@@ -54,7 +55,7 @@ export const waitForReaction = (
   { lostMs, untilMs, isHopeless, signal }: ReactionOptions,
 ): Promise<Proof> => {
   const pending = new Set(machines)
-  const describeGoal = (): string => `mark ${joinWithAnd([...pending])} as not ready`
+  const describeGoal = (): string => `mark ${joinNames([...pending])} as not ready`
 
   /** Returns the error of the API, if there was one. */
   const poll = async (): Promise<string | undefined> => {

@@ -3,7 +3,7 @@
 // cluster is one that quorate did not build.
 
 import type { Cluster } from '../model/cluster.js'
-import { ProblemError, problemError } from '../model/problem.js'
+import { combineProblems, problemError } from '../model/problem.js'
 import type { DrillEnvironment } from './environment.js'
 import type { FaultSpec } from './faults/fault.js'
 import {
@@ -172,7 +172,7 @@ export const planDrill = (
     describeLongOutage: (spec) => describeLongOutage(spec, cluster, predict(spec).headline),
   })
   if (problems.length > 0) {
-    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+    throw combineProblems(problems)
   }
 
   const roundCount = Math.max(1, repeat)

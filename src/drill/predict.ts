@@ -1,64 +1,18 @@
-// Predicts the outage that each fault should cause, from the cluster's topology and timing
-// settings. The `...Ms` formulas of config/outage/ return an `OutageSpan`: a range and its reason.
-// An unbounded outage lasts until the revert. The holder is the balancer with the virtual IP.
+// Predicts the outage that each fault should cause. An unbounded outage lasts until the revert.
 
-import {
-  apiGateMs,
-  apiServerRestartMs,
-  apiServerStoppedMs,
-  backendDetectMs,
-  backendRefusedMs,
-  hostNodeLostMs,
-  kubernetesServiceMs,
-  unresponsiveServerMs,
-  withChecksMs,
-  withoutEtcdMs,
-  withServerRestartMs,
-} from '../config/outage/api-server.js'
-import {
-  controllersTakeoverMs,
-  dnsPodLostMs,
-  leaseTakeoverMs,
-} from '../config/outage/components.js'
-import {
-  etcdElectionMs,
-  etcdHandOverMs,
-  hasEtcdChecks,
-  unresponsiveLeaderMs,
-  unresponsiveMemberMs,
-} from '../config/outage/etcd.js'
-import {
-  addressClaimedMs,
-  addressMoveMs,
-  holderCutOffMs,
-  holderDeafMs,
-  managerLostMs,
-  proxyKilledMs,
-} from '../config/outage/virtual-ip.js'
-import { getTiming } from '../config/timing.js'
+import { hasColocatedBalancer, predictFailure } from '../config/outage/predict.js'
+import { holderDeafMs, managerLostMs } from '../config/outage/virtual-ip.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import { fastFailoverMs, getActiveProbeTiming } from '../features/fast-failover/model.js'
-import {
-  apiServerCount,
-  type Cluster,
-  etcdMachines,
-  getTopology,
-  hasEtcdPod,
-  hasVirtualIp,
-  podsUseBalancer,
-  workers,
-} from '../model/cluster.js'
+import { type Cluster, etcdMachines, hasEtcdPod, workers } from '../model/cluster.js'
 import {
   combineParallel,
-  combineSequential,
   noOutage,
   type OutageSpan,
   span,
   unboundedOutage,
 } from '../model/outage-span.js'
-import type { Timing } from '../model/timing.js'
 import { prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
-import { getManagedProxy } from './faults/failure-domains.js'
 import type { FaultSpec, PredictionKey } from './faults/fault.js'
 import { isMachineLoss } from './faults/machine-loss.js'
 import { predictObservedOutage } from './predict-observed.js'
@@ -70,35 +24,9 @@ import type { Prediction } from './report/drill-report.js'
  */
 const coldStart = span(10_000, 120_000, 'all machines boot and connect to each other, in any order')
 
-const noOtherServer = unboundedOutage('there is no other API server')
 const podsUnaffected = noOutage(
   'the API is gone until the revert; running pods and the rules for Services do not need it',
 )
-
-/**
- * A machine that shuts down cleanly stops its services in sequence, and its kernel responds to the
- * end. So connections are rejected and do not time out.
- */
-const predictStoppedServer = (timing: Timing): OutageSpan =>
-  combineParallel(apiServerStoppedMs(timing), backendRefusedMs(timing))
-
-/** A frozen API server: the kernel accepts connections, but nothing responds. */
-const predictFrozenServer = (timing: Timing, cluster: Cluster): OutageSpan =>
-  unresponsiveServerMs(cluster, backendDetectMs(timing))
-
-/**
- * An API server that cannot reach its member, or whose member accepts connections without serving,
- * accepts requests until /readyz fails.
- */
-const predictServerWithoutEtcd = (timing: Timing, cluster: Cluster): OutageSpan =>
-  unresponsiveServerMs(cluster, withoutEtcdMs(timing))
-
-/**
- * Stacked etcd: the API server's local member has exited or is frozen. The machine rejects
- * connections, which every proxy detects.
- */
-const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): OutageSpan =>
-  timing.etcd.silentMs > 0 ? apiGateMs(timing) : predictServerWithoutEtcd(timing, cluster)
 
 /**
  * Requests to the test pods and to CoreDNS after a worker has lost power. Fast failover needs their
@@ -114,123 +42,15 @@ const predictLostWorker = (cluster: Cluster): OutageSpan => {
     : unboundedOutage('the grace period of the node can outlast the fault')
 }
 
-/** The longest outage of new connections to the endpoint, by the kind of loss. */
+/** Adds the faults that only a drill has to the kinds of `predictFailure`. */
 const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
-  const timing = getTiming(cluster)
-  const proxy = getManagedProxy(cluster)
-  const unreachableServer = withChecksMs(cluster, backendDetectMs(timing))
-  const hasSpareServer = apiServerCount(cluster) > 1
-  const isStacked = getTopology(cluster) === 'stacked'
-  const vipFailover = addressMoveMs(cluster, 'holderLost')
-  const vipHandover = addressMoveMs(cluster, 'handOver')
-  const externalLeaderLoss = hasEtcdChecks(cluster)
-    ? unresponsiveLeaderMs(timing)
-    : etcdElectionMs(timing)
-  const externalFollowerLoss = hasEtcdChecks(cluster)
-    ? unresponsiveMemberMs(timing)
-    : noOutage('API servers use the other members')
-
-  /**
-   * With stacked etcd, an API server without its member is taken out of service. With external
-   * etcd, it continues with the other members.
-   */
-  const withElection = (serverOutage: OutageSpan): OutageSpan =>
-    isStacked ? combineParallel(etcdElectionMs(timing), serverOutage) : externalLeaderLoss
-
   switch (key) {
     case 'nothing':
       return noOutage('new connections are not affected')
-    case 'leases':
-      return hasSpareServer ? leaseTakeoverMs(timing) : apiServerRestartMs()
-    case 'controllers':
-      return hasSpareServer ? controllersTakeoverMs(timing) : apiServerRestartMs()
-    case 'api-server-killed':
-      return hasSpareServer
-        ? withServerRestartMs(cluster, timing, backendRefusedMs(timing))
-        : apiServerRestartMs()
-    case 'api-server-stopped':
-      return hasSpareServer
-        ? withServerRestartMs(
-            cluster,
-            timing,
-            apiServerStoppedMs(timing),
-            timing.apiShutdownDelayMs,
-          )
-        : apiServerRestartMs()
-    case 'api-server-frozen':
-      return hasSpareServer ? predictFrozenServer(timing, cluster) : noOtherServer
-    case 'api-server-without-store':
-      // The server accepts connections; only /readyz reveals the failure.
-      return hasSpareServer ? predictServerWithoutEtcd(timing, cluster) : noOtherServer
-    case 'proxy-killed':
-      return proxyKilledMs(proxy === 'haproxy')
-    case 'proxy-frozen':
-      return addressMoveMs(cluster, 'proxyFrozen')
-    case 'proxy-stopped':
-      return addressMoveMs(cluster, 'proxyStopped')
-    case 'etcd-leader-lost':
-      return withElection(hasSpareServer ? predictLocalMemberLoss(timing, cluster) : noOtherServer)
-    case 'etcd-leader-stuck':
-      return withElection(
-        hasSpareServer ? predictServerWithoutEtcd(timing, cluster) : noOtherServer,
-      )
-    case 'etcd-leader-moved':
-      return isStacked
-        ? combineParallel(etcdHandOverMs(timing), predictStoppedServer(timing))
-        : etcdHandOverMs(timing)
-    case 'etcd-leader-stopped':
-      // Even with a leadership transfer, the API server on that machine loses its member.
-      return isStacked
-        ? combineParallel(etcdHandOverMs(timing), predictLocalMemberLoss(timing, cluster))
-        : etcdHandOverMs(timing)
-    case 'etcd-follower-lost':
-      return isStacked ? predictLocalMemberLoss(timing, cluster) : externalFollowerLoss
-    case 'holder-lost':
-      return hasColocatedBalancer(cluster)
-        ? combineParallel(vipFailover, withElection(unreachableServer))
-        : vipFailover
-    case 'holder-deaf':
-      return combineParallel(holderDeafMs(cluster), predictOutage('holder-lost', cluster))
-    case 'holder-cut-off':
-      return holderCutOffMs(cluster)
     case 'servers-cut':
       return podsUnaffected
-    case 'address-claimed':
-      return addressClaimedMs(cluster)
-    case 'holder-stopped':
-      return hasColocatedBalancer(cluster)
-        ? combineParallel(vipHandover, predictStoppedServer(timing), etcdHandOverMs(timing))
-        : combineSequential(vipHandover, backendRefusedMs(timing))
-    case 'control-plane-lost':
-      return hasColocatedBalancer(cluster)
-        ? combineParallel(vipFailover, withElection(unreachableServer))
-        : withElection(unreachableServer)
-    case 'control-plane-stopped':
-      return combineParallel(
-        predictStoppedServer(timing),
-        isStacked ? predictLocalMemberLoss(timing, cluster) : noOutage(''),
-        etcdElectionMs(timing),
-        ...(hasColocatedBalancer(cluster) && Number.isFinite(vipHandover.highMs)
-          ? [vipHandover]
-          : []),
-      )
-    case 'carrier-lost':
-      return hasSpareServer ? hostNodeLostMs(timing, cluster.hosted) : noOtherServer
     case 'worker-lost':
       return predictLostWorker(cluster)
-    case 'zone-lost':
-      return combineParallel(
-        ...(hasVirtualIp(cluster) ? [vipFailover] : []),
-        ...(cluster.hosted ? [hostNodeLostMs(timing, cluster.hosted)] : []),
-        withElection(unreachableServer),
-      )
-    case 'pods-entry':
-      return podsUseBalancer(cluster)
-        ? predictOutage('control-plane-lost', cluster)
-        : // A new etcd leader gives every lease its full duration again.
-          combineSequential(etcdElectionMs(timing), kubernetesServiceMs())
-    case 'dns-pod-lost':
-      return dnsPodLostMs()
     case 'cold-start':
       return coldStart
     case 'pods-without-api':
@@ -254,15 +74,9 @@ const predictOutage = (key: PredictionKey, cluster: Cluster): OutageSpan => {
     case 'unbounded':
       return unboundedOutage('there is no replacement')
     default:
-      return managerLostMs(cluster, key)
+      return predictFailure(key, cluster)
   }
 }
-
-const hasColocatedBalancer = (cluster: Cluster): boolean =>
-  hasVirtualIp(cluster) &&
-  cluster.machines.some(
-    (machine) => machine.roles.includes('balancer') && machine.roles.includes('control-plane'),
-  )
 
 const formatFormula = ({ lowMs, highMs, because }: OutageSpan): string => {
   const hasRange = highMs !== 0 && Number.isFinite(highMs)

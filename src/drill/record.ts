@@ -117,8 +117,8 @@ export interface FaultRecord {
   domains: Domain[]
   /** The fault's predictions for the secondary probes in milliseconds. Null means none. */
   budgets: Record<string, number | null>
-  /** The limit of each client that was meant to run. Absent in records of earlier releases. */
-  limits?: Record<string, ClientLimit>
+  /** The limit of each client that was meant to run. */
+  limits: Record<string, ClientLimit>
   /**
    * The probed applications just before this fault, and the longest outage that it may cause them.
    */
@@ -201,7 +201,8 @@ export const readFaultRecord = async (directory: string): Promise<FaultRecord | 
   }
 
   try {
-    return JSON.parse(text) as FaultRecord
+    // Up to 0.3.0, clients had no limits of their own.
+    return { limits: {}, ...JSON.parse(text) }
   } catch (error) {
     throw problemError(
       'record-damaged',
@@ -242,6 +243,7 @@ export const buildEmptyFaultReport = (
   domains: [],
   predicted: planned.predicted,
   measured: [],
+  limits: {},
   times: { plannedMs: 0 },
   effectProof: { proven: false, says: reason },
   undoProof: { proven: false, says: reason },

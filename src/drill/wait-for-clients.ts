@@ -56,7 +56,7 @@ const isFailingOver = (series: readonly Series[], limitMs: number, nowMs: number
 /** Whether the main client is so far over its limit that the others cannot change the verdict. */
 const hasMainClientFailed = (record: FaultRecord, allSeries: readonly Series[]): boolean => {
   const { probe, outages = 1 } = record.planned.predicted
-  const limitMs = record.limits?.[probe]?.ms ?? null
+  const limitMs = record.limits[probe]?.ms ?? null
   if (limitMs === null || outages > 1) return false
 
   return selectClientSeries(record, probe, allSeries).some(({ samples }) => {
@@ -93,7 +93,7 @@ export const waitForClientRecovery = (
   untilMs: number,
   signal: AbortSignal,
 ): Promise<void> => {
-  const clients = record.planned.control ? [] : Object.keys(record.limits ?? {})
+  const clients = record.planned.control ? [] : Object.keys(record.limits)
 
   const isAnyFailing = (): boolean => {
     const nowMs = monotonicMs()

@@ -2,6 +2,7 @@
 // the user's command (COMMAND). `say` is the message type.
 
 import type { Instant } from '../base/clock.js'
+import { LineSplitter } from '../machine/output.js'
 
 /** When the guard signals COMMAND, unless the elector extends the deadlines first. */
 export interface Deadlines {
@@ -56,11 +57,7 @@ export const encodeGuardMessage = (message: ToGuard | FromGuard): string =>
 /** Returns a stream data handler that calls `onLine` for each complete, non-empty line. */
 export const createGuardLineReader = (
   onLine: (line: string) => void,
-): ((chunk: Buffer | string) => void) => {
-  let partialLine = ''
-  return (chunk) => {
-    const lines = (partialLine + chunk.toString()).split('\n')
-    partialLine = lines.pop() ?? ''
-    for (const line of lines) if (line) onLine(line)
-  }
+): ((chunk: Buffer) => void) => {
+  const lines = new LineSplitter((line) => line && onLine(line))
+  return (chunk) => lines.push(chunk)
 }

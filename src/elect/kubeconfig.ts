@@ -2,16 +2,20 @@
 // pod's service account.
 
 import { readFileSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'
 import { stripBrackets } from '../base/host.js'
 import {
-  type KubeconfigFields as Fields,
-  parseKubeconfigContext,
+  findContext,
+  getText,
+  type KubeconfigFields,
   readPemField,
+  type SelectedContext,
+  skipsVerification,
 } from '../client/kubeconfig.js'
+import { parseKubeconfigFile } from '../client/kubeconfig-files.js'
 import type { TlsIdentity } from '../client/transport.js'
-import { problemError } from '../model/problem.js'
+import { ProblemError, problemError } from '../model/problem.js'
 
 /** Address and credentials of an API server. */
 export interface KubernetesAccess {
@@ -29,22 +33,6 @@ export interface KubernetesAccess {
 export const readCredentialFile = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
-  } catch (cause) {
-    throw problemError(
-      'lock-credentials-invalid',
-      { path, reason: (cause as Error).message },
-      { cause },
-    )
-  }
-}
-
-const readContext = (
-  path: string,
-  context: string | undefined,
-): ReturnType<typeof parseKubeconfigContext> => {
-  const text = readCredentialFile(path)
-  try {
-    return parseKubeconfigContext(text, context)
   } catch (cause) {
     throw problemError(
       'lock-credentials-invalid',
@@ -79,55 +67,53 @@ export const parseStoreUrl = (
   }
 }
 
-const createTokenReader = (user: Fields, directory: string): (() => string) | undefined => {
-  const { token, tokenFile } = user
-  if (typeof tokenFile === 'string' && tokenFile) {
-    return () => readCredentialFile(resolve(directory, tokenFile)).trim()
+const createTokenReader = (user: KubeconfigFields): (() => string) | undefined => {
+  const file = getText(user, 'tokenFile')
+  if (file) return () => readCredentialFile(file).trim()
+
+  const token = getText(user, 'token')
+  return token ? () => token : undefined
+}
+
+/** Without TLS verification, an attacker on the network could grant the lock. */
+const toAccess = ({ cluster, user, userName, namespace }: SelectedContext): KubernetesAccess => {
+  if (!user) throw new Error(`it has no user "${userName}"`)
+  if (skipsVerification(cluster)) throw new Error('it sets insecure-skip-tls-verify')
+  if (user.exec || user['auth-provider']) {
+    throw new Error('its user logs in through a credential plugin')
   }
-  return typeof token === 'string' && token ? () => token : undefined
+
+  const { host, port, secure } = parseStoreUrl(getText(cluster, 'server'), 443)
+  const cert = readPemField(user, 'client-certificate', readCredentialFile)
+  const key = readPemField(user, 'client-key', readCredentialFile)
+  const ca =
+    readPemField(cluster, 'certificate-authority', readCredentialFile) ??
+    rootCertificates.join('\n')
+  const bearer = createTokenReader(user)
+  const serverName = getText(cluster, 'tls-server-name')
+
+  return {
+    host,
+    port,
+    ...(serverName ? { serverName } : {}),
+    ...(secure ? { tls: { ca, ...(cert && key ? { cert, key } : {}) } } : {}),
+    ...(bearer ? { bearer } : {}),
+    ...(namespace ? { namespace } : {}),
+  }
 }
 
 /**
  * Reads a kubeconfig with certificates (inline or in files) or a bearer token. Throws
- * lock-credentials-invalid if it is unreadable, uses a credential plugin, or disables TLS
- * verification, which would let an attacker on the network grant the lock.
+ * lock-credentials-invalid.
  */
 export const readKubeconfig = (path: string, context?: string): KubernetesAccess => {
-  const { context: selectedContext, cluster, user } = readContext(path, context)
-  if (cluster['insecure-skip-tls-verify']) {
-    throw problemError('lock-credentials-invalid', {
-      path,
-      reason: 'it sets insecure-skip-tls-verify',
-    })
-  }
+  try {
+    return toAccess(findContext([parseKubeconfigFile(readFileSync(path), resolve(path))], context))
+  } catch (cause) {
+    if (cause instanceof ProblemError) throw cause
 
-  if (user.exec || user['auth-provider']) {
-    throw problemError('lock-credentials-invalid', {
-      path,
-      reason: 'its user logs in through a credential plugin',
-    })
-  }
-
-  const directory = dirname(resolve(path))
-  const readPemFile = (file: string): string => readCredentialFile(resolve(directory, file))
-
-  const server = parseStoreUrl(String(cluster.server ?? ''), 443)
-  const cert = readPemField(user, 'client-certificate', readPemFile)
-  const key = readPemField(user, 'client-key', readPemFile)
-  const ca =
-    readPemField(cluster, 'certificate-authority', readPemFile) ?? rootCertificates.join('\n')
-  const bearer = createTokenReader(user, directory)
-  const serverName = cluster['tls-server-name']
-
-  return {
-    host: server.host,
-    port: server.port,
-    ...(typeof serverName === 'string' && serverName ? { serverName } : {}),
-    ...(server.secure ? { tls: { ca, ...(cert && key ? { cert, key } : {}) } } : {}),
-    ...(bearer ? { bearer } : {}),
-    ...(typeof selectedContext.namespace === 'string'
-      ? { namespace: selectedContext.namespace }
-      : {}),
+    const reason = (cause as Error).message
+    throw problemError('lock-credentials-invalid', { path, reason }, { cause })
   }
 }
 

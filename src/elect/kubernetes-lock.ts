@@ -1,6 +1,7 @@
 import { type Instant, readClock } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
-import { HttpClient, type HttpResponse } from '../client/http.js'
+import { HttpClient } from '../client/http.js'
+import type { HttpResponse } from '../client/http-message.js'
 import { ApiError, parseApiError, parseJsonResponse } from '../client/kubernetes-error.js'
 import type { Lease } from '../client/kubernetes-lease.js'
 import { streamLines } from '../client/lines.js'

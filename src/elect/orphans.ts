@@ -2,13 +2,8 @@
 // user's command (COMMAND) may run on without the lock. The next run finds them by their
 // environment and kills them.
 
-import {
-  isDeadProcess,
-  listAllPids,
-  readProcEnviron,
-  readProcStat,
-  signalPid,
-} from './processes.js'
+import { signalPid } from '../base/signal-pid.js'
+import { isDeadProcess, listAllPids, readProcEnviron, readProcStat } from './processes.js'
 
 const guardVariable = 'QUORATE_GUARD='
 

@@ -2,6 +2,7 @@
 // (COMMAND), including those that left its process group.
 
 import { readdirSync, readFileSync } from 'node:fs'
+import { signalPid } from '../base/signal-pid.js'
 import { discardError } from '../base/trace.js'
 
 /** Selected fields of /proc/PID/stat. */
@@ -92,15 +93,6 @@ export const listTreePids = (tree: ProcessTree): number[] =>
       readProcEnviron(pid).includes(tree.mark)
     )
   })
-
-export const signalPid = (pid: number, signal: NodeJS.Signals): void => {
-  try {
-    process.kill(pid, signal)
-  } catch (error) {
-    // The process has just exited.
-    discardError(error)
-  }
-}
 
 /**
  * Signals only the process group, in one call. Without a leader, kill(-0) would signal this

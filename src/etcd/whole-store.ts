@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afresh } from '../base/afresh.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { Machine } from '../machine/machine.js'
 import { restoreStaging } from '../render/etcd.js'
 import type { MemberClient } from './access.js'

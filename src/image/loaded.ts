@@ -26,11 +26,8 @@ export interface LoadedImage {
   sizeBytes: number
   /** The digests of its files, from the top manifest to the layers. */
   parts: string[]
-  /**
-   * Such as linux/amd64. Absent in lists of earlier releases, which supported only the local
-   * platform.
-   */
-  platforms?: string[]
+  /** Such as linux/amd64. */
+  platforms: string[]
 }
 
 export interface LoadedImageList {
@@ -61,7 +58,9 @@ export const readLoadedImages = async (directory: string): Promise<LoadedImageLi
       throw new Error('an entry is invalid')
     }
 
-    return { images, removed }
+    // A list without platforms is from a release that supported only the local one.
+    const local: Partial<LoadedImage> = { platforms: [defaultPlatform()] }
+    return { images: images.map((image) => ({ ...local, ...image })), removed }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
       discardError(error)

@@ -93,9 +93,7 @@ const diffImages = (
   removing: readonly string[] = [],
 ): NodeImageDiff => {
   const platform = parsePlatform(listing)
-  const images = allImages.filter(({ platforms = [defaultPlatform()] }) =>
-    platforms.includes(platform),
-  )
+  const images = allImages.filter(({ platforms }) => platforms.includes(platform))
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
 
   const nodeImages = new Map(

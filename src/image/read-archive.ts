@@ -71,7 +71,7 @@ const openDecompressed = (
 const unpack = async (content: Readable, directory: string): Promise<Map<string, string>> => {
   const digests = new Map<string, string>()
   for await (const { path, type, body } of readTar(content)) {
-    if (type !== '0') continue
+    if (type !== 'file') continue
 
     const hash = createHash('sha256')
 

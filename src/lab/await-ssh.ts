@@ -1,5 +1,6 @@
-import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
+import type { Dial } from '../client/transport.js'
+import { probeSshPort } from '../machine/probe-ssh-port.js'
 import { problemError } from '../model/problem.js'
 import { isRunning, readConsoleTail } from './container.js'
 import type { LabPaths } from './paths.js'
@@ -57,25 +58,6 @@ const receivesBanner = async (
   address: string,
   timeoutMs: number,
 ): Promise<boolean> => {
-  const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(
-    fallBackTo(undefined),
-  )
-  if (!socket) return false
-
-  return await new Promise((resolve) => {
-    const finish = (hasBanner: boolean): void => {
-      clearTimeout(timer)
-      socket.destroy()
-      resolve(hasBanner)
-    }
-
-    const timer = setTimeout(() => finish(false), timeoutMs)
-    socket.once('data', (chunk: Buffer) => finish(chunk.toString('latin1').startsWith('SSH-2.0')))
-    socket.once('error', (error: unknown) => {
-      discardError(error)
-      finish(false)
-    })
-    socket.once('close', () => finish(false))
-    socket.resume()
-  })
+  const dial: Dial = (...args) => dialThroughRelay(paths, ...args)
+  return (await probeSshPort({ dial }, address, sshPort, timeoutMs)) === 'greets'
 }

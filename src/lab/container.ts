@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, realpath, rm, stat } from 'node:fs/promises'
+import { signalPid } from '../base/signal-pid.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -12,7 +13,6 @@ import { problemError } from '../model/problem.js'
 import { detectCgroups } from './detect-cgroups.js'
 import type { LabImage } from './image.js'
 import { renderExitIfRemoved, runLocked } from './locks.js'
-import { killProcess } from './namespace-processes.js'
 import { buildNsenterPrefix } from './network.js'
 import { readRunningProcess, recordProcess, renderRecordOwnPid } from './owned-process.js'
 import { containerName, type LabPaths } from './paths.js'
@@ -188,7 +188,7 @@ const killProcesses = async (paths: LabPaths, machine: string): Promise<void> =>
   const killRemaining = async (): Promise<true | undefined> => {
     const launcher = await readRunningProcess(paths.machine(machine).pid)
     pids = new Set([...cgroups.listProcesses(machine), ...(launcher ? [launcher.pid] : [])])
-    for (const pid of pids) killProcess(pid)
+    for (const pid of pids) signalPid(pid, 'SIGKILL')
     return pids.size === 0 || undefined
   }
 

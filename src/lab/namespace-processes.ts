@@ -1,5 +1,6 @@
 import { readdir, readlink, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { signalPid } from '../base/signal-pid.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 
 /** Inode number of the network namespace that is mounted at a path. Undefined if there is none. */
@@ -38,16 +39,7 @@ export const killNamespaceProcesses = async (namespace: string): Promise<void> =
   for (let attempt = 0; attempt < 100; attempt++) {
     const pids = await listNamespaceProcesses(namespace)
     if (pids.length === 0) return
-    for (const pid of pids) killProcess(pid)
+    for (const pid of pids) signalPid(pid, 'SIGKILL')
     await sleep(10)
-  }
-}
-
-export const killProcess = (pid: number): void => {
-  try {
-    process.kill(pid, 'SIGKILL')
-  } catch (error) {
-    // The process has just exited.
-    discardError(error)
   }
 }

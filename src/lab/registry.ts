@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { describeError } from '../base/describe-error.js'
 import { sha256 } from '../base/sha256.js'
+import { signalPid } from '../base/signal-pid.js'
 import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
 import { withParentDeathSignal } from '../bundle/parent-death-signal.js'
@@ -16,7 +17,6 @@ import { problem } from '../model/problem.js'
 import { packageProgram, packageVersion } from '../package.js'
 import { labRegistryPort } from '../render/containerd.js'
 import { renderExitIfRemoved } from './locks.js'
-import { killProcess } from './namespace-processes.js'
 import { buildNsenterPrefix } from './network.js'
 import { readRunningProcess, renderRecordOwnPid } from './owned-process.js'
 import type { LabPaths } from './paths.js'
@@ -65,7 +65,7 @@ export const startRegistry = async (
   }
 
   // A negative id selects the whole process group.
-  if (runningRegistry) killProcess(-runningRegistry.pid)
+  if (runningRegistry) signalPid(-runningRegistry.pid, 'SIGKILL')
   await rm(processPath, { force: true })
   await replaceFile(settingsPath, settingsHash, { durable: false })
 

@@ -2,6 +2,7 @@
 // Arguments: the path of its unix socket, then the host and port of each API endpoint.
 
 import { connect, createServer, type Socket } from 'node:net'
+import { describeTimeout } from '../base/describe-error.js'
 
 const [socketPath = '', ...endpointArgs] = process.argv.slice(2)
 
@@ -42,7 +43,7 @@ const connectTo = (
   done: (error: string | undefined, socket: Socket) => void,
 ): void => {
   const socket = connect({ host, port, noDelay: true })
-  const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs)
+  const timer = setTimeout(() => finish(describeTimeout(timeoutMs)), timeoutMs)
 
   const finish = (error: string | undefined): void => {
     clearTimeout(timer)

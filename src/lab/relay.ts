@@ -7,6 +7,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { connect, createServer, type Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { replaceFile } from '../base/atomic-file.js'
+import { describeTimeout } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
@@ -164,7 +165,7 @@ const dialOnce = (
     // The relay has the same deadline. This one is a little later, so that the reason from the
     // relay is reported.
     const timer = setTimeout(
-      () => failUnreachable(`no answer within ${Math.round(timeoutMs)} ms`),
+      () => failUnreachable(describeTimeout(Math.round(timeoutMs))),
       timeoutMs + 200,
     )
 

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { describeError } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { getControlDir, stopControlMasters } from '../machine/control-dir.js'
-import { ProblemError, problemError } from '../model/problem.js'
+import { combineErrors, ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { removeMachine } from './container.js'
 import { detectCgroups } from './detect-cgroups.js'
@@ -51,7 +51,7 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
   await tryRemove('relay', stopRelay(paths))
   await tryRemove('control groups', detectCgroups(paths.cgroup).remove())
   if (host === undefined) await tryRemove('network', removeNetwork(paths))
-  if (failures.length > 0) throw new AggregateError(failures)
+  if (failures.length > 0) throw combineErrors(failures)
 
   // An atomic rename: later commands find either the whole directory or none.
   await rename(paths.dir, trashDir)

@@ -4,7 +4,7 @@
 import { createConnection, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ConnectTimeoutError, connectTcp } from '../base/connect-tcp.js'
-import { describeError } from '../base/describe-error.js'
+import { describeError, describeTimeout } from '../base/describe-error.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import type { Fleet } from './fleet.js'
@@ -38,7 +38,7 @@ const openForwardedSocket = (
 
     const onAbort = (): void => fail(signal?.reason)
     const onTimeout = (): void => {
-      const reason = `no answer within ${timeoutMs} ms`
+      const reason = describeTimeout(timeoutMs)
       fail(problemError('machine-port-unreachable', { host, port, reason }))
     }
     const timer = setTimeout(onTimeout, timeoutMs)
@@ -66,7 +66,7 @@ export const dialDirectly: Dial = (host, port, options) =>
     options.signal?.throwIfAborted()
 
     const isTimeout = cause instanceof ConnectTimeoutError
-    const reason = isTimeout ? `no answer within ${options.timeoutMs} ms` : cause.message
+    const reason = isTimeout ? describeTimeout(options.timeoutMs) : cause.message
     throw problemError(
       'machine-port-unreachable',
       { host, port, reason },

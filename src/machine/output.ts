@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 
 /** Maximum stored output of each stream. Further output is dropped, and the command continues. */
@@ -16,6 +17,18 @@ export class OutputBuffer {
   text(): string {
     return Buffer.concat(this.#chunks).toString('utf8')
   }
+}
+
+/** Returns a function that gives the last characters which these streams have had so far. */
+export const keepTail = (streams: readonly Readable[], maxLength = 2000): (() => string) => {
+  let tail = ''
+  for (const stream of streams) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      tail = (tail + text).slice(-maxLength)
+    })
+  }
+
+  return () => tail
 }
 
 /** Splits chunks of bytes into lines of text. */

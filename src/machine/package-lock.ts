@@ -35,7 +35,7 @@ const lockMessage =
   /Could not get lock|locked by \S+ process|already locked by|can't create transaction lock/
 
 const isLockError = (error: unknown): boolean =>
-  error instanceof ProblemError && lockMessage.test(error.message)
+  error instanceof ProblemError && lockMessage.test(String(error.problem.data.stderr))
 
 const findLockHolder = async (host: Host): Promise<LockHolder | undefined> => {
   const { stdout } = await host.sh(

@@ -3,7 +3,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { discardError, fallBackTo } from '../base/trace.js'
+import { signalPid } from '../base/signal-pid.js'
+import { fallBackTo } from '../base/trace.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import { waitForCommand } from './command-wait.js'
 import type { CommandResult, RunOptions } from './machine.js'
@@ -173,12 +174,7 @@ export const commandError = (
 export const lastLine = (text: string): string => text.trim().split('\n').at(-1)?.trim() ?? ''
 
 export const killGroup = (pid: number | undefined): void => {
-  try {
-    if (pid !== undefined) process.kill(-pid, 'SIGKILL')
-  } catch (error) {
-    // The process has already exited.
-    discardError(error)
-  }
+  if (pid !== undefined) signalPid(-pid, 'SIGKILL')
 }
 
 const runningChildren = new Set<ChildProcess>()

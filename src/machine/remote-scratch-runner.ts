@@ -13,6 +13,7 @@ import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { requireSpace } from './free-space.js'
 import { guestScript } from './guest-script.js'
+import { keepTail } from './output.js'
 import { formatShellCommand, lastLine } from './process.js'
 import {
   inPrivateDirectory,
@@ -53,11 +54,7 @@ const inRemoteDirectory = async <T>(
   const { child, output } = await machine.stream(
     guestScript('machine/hold-directory.sh', { folder: directory, user: uid }),
   )
-  let stderr = ''
-
-  child.stderr.on('data', (chunk) => {
-    stderr += chunk
-  })
+  const getStderr = keepTail([child.stderr])
 
   const closeEvent = once(child, 'close')
   try {
@@ -65,7 +62,7 @@ const inRemoteDirectory = async <T>(
       await closeEvent
       throw problemError(
         'command-failed',
-        { command: `mkdir ${directory}`, exit: child.exitCode ?? 1, stderr: lastLine(stderr) },
+        { command: `mkdir ${directory}`, exit: child.exitCode ?? 1, stderr: lastLine(getStderr()) },
         { machine: machine.name },
       )
     }

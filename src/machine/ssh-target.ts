@@ -99,6 +99,27 @@ const buildProxyCommand = (
   return `ProxyCommand=${command.replaceAll('%', '%%')} -W '[%h]:%p' ${formatShellCommand([`ssh://${lastHop}`])}`
 }
 
+const listUnattendedOptions = (timeoutSeconds: number): string[] => [
+  'BatchMode=yes',
+  `ConnectTimeout=${timeoutSeconds}`,
+  'ServerAliveInterval=5',
+  'ServerAliveCountMax=3',
+  'LogLevel=ERROR',
+  // Override what ssh_config may set for interactive sessions: a RemoteCommand would replace
+  // quorate's command, and a forwarded local port can be in use.
+  'RemoteCommand=none',
+  'ClearAllForwardings=yes',
+]
+
+/** The ssh command line up to a host outside the cluster. ssh_config decides how to log in. */
+export const buildOtherHostArgv = (destination: string): [string, ...string[]] => [
+  'ssh',
+  '-T',
+  ...listUnattendedOptions(10).flatMap((option) => ['-o', option]),
+  '--',
+  destination,
+]
+
 /**
  * The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a
  * password.
@@ -109,19 +130,11 @@ export const buildSshArgv = (
 ): [string, ...string[]] => {
   const timeoutSeconds = Math.max(1, Math.ceil((target.connectTimeoutMs ?? 10_000) / 1000))
   const options = [
-    'BatchMode=yes',
+    ...listUnattendedOptions(timeoutSeconds),
     'StrictHostKeyChecking=yes',
-    `ConnectTimeout=${timeoutSeconds}`,
-    'ServerAliveInterval=5',
-    'ServerAliveCountMax=3',
     'ControlMaster=auto',
     `ControlPersist=${target.persistSeconds ?? 120}`,
     `ControlPath=${getControlPath(target)}`,
-    'LogLevel=ERROR',
-    // Override what ssh_config may set for interactive sessions: a RemoteCommand would replace
-    // quorate's command, and a forwarded local port can be in use.
-    'RemoteCommand=none',
-    'ClearAllForwardings=yes',
     ...(target.options ?? []),
     ...(target.knownHostsFile
       ? [`UserKnownHostsFile=${target.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null']

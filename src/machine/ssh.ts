@@ -50,9 +50,10 @@ import {
 import { withSshRepair } from './ssh-repairs.js'
 import { openSshSession } from './ssh-session.js'
 import { buildSshArgv, getControlPath, type SshTarget } from './ssh-target.js'
+import { stallMs } from './ssh-transfer.js'
 import { waitForTurnToStart } from './start-in-turn.js'
 import { traceChild } from './trace-child.js'
-import { stallMs, uploadOverSsh } from './upload.js'
+import { uploadOverSsh } from './upload.js'
 import { packFiles, unpackScript } from './write-files.js'
 
 /**

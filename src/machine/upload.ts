@@ -1,7 +1,5 @@
-import { spawn } from 'node:child_process'
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { guestScript } from './guest-script.js'
 import type { UploadOptions } from './machine.js'
@@ -9,9 +7,7 @@ import { formatShellCommand, lastLine } from './process.js'
 import { buildRootPrefix, passScriptOnStdin } from './remote-command.js'
 import { sshFailureStatus, toSshConnectionError } from './ssh-errors.js'
 import type { SshLogin } from './ssh-login.js'
-
-/** A transfer without progress is aborted after this time. */
-export const stallMs = 60_000
+import { stallReason, startSshTransfer } from './ssh-transfer.js'
 
 const toUploadError = (machine: string, path: string, stderr: string): Error => {
   if (/no space left on device|disk quota exceeded/i.test(stderr)) {
@@ -47,67 +43,34 @@ export const uploadOverSsh = async (
       'machine/flush.sh',
     ),
   )
-  const [command, ...args] = sshCommand
+  const command = `${buildRootPrefix(target.user)}${formatShellCommand(words)}`
+  const { child, reportProgress, ending } = startSshTransfer(sshCommand, command)
 
-  await new Promise<void>((resolve, reject) => {
-    const child = spawn(
-      command,
-      [...args, `${buildRootPrefix(target.user)}${formatShellCommand(words)}`],
-      {
-        stdio: ['pipe', 'ignore', 'pipe'],
-      },
-    )
-    const source = createReadStream(localPath, { highWaterMark: 1 << 18 })
-    let stderr = ''
-    let failure: unknown
+  const { signal, onProgress } = options
+  const source = createReadStream(localPath, { highWaterMark: 1 << 18 })
+  const kill = (): void => void child.kill('SIGKILL')
+  signal?.addEventListener('abort', kill, { once: true })
 
-    const abort = (reason: unknown): void => {
-      failure ??= reason
-      source.destroy()
-      child.kill('SIGKILL')
-    }
-
-    const onStall = (): void =>
-      abort(
-        problemError(
-          'upload-incomplete',
-          { path: remotePath, stderr: `no progress for ${stallMs / 1000} s` },
-          { machine: target.name },
-        ),
-      )
-
-    let timer = setTimeout(onStall, stallMs)
-    const onAbort = (): void => abort(options.signal?.reason)
-    options.signal?.addEventListener('abort', onAbort, { once: true })
-
-    let sentBytes = 0
-    source.on('data', (chunk) => {
-      sentBytes += chunk.length
-      clearTimeout(timer)
-      timer = setTimeout(onStall, stallMs)
-      options.onProgress?.(sentBytes)
-    })
-
-    source.on('error', abort)
-    child.stdin.on('error', fallBackTo(undefined))
-    child.stdin.write(stdin)
-    source.pipe(child.stdin)
-    child.stderr.on('data', (chunk: Buffer) => {
-      stderr = (stderr + chunk.toString('utf8')).slice(-2000)
-    })
-    child.on('error', abort)
-
-    child.on('close', (code) => {
-      clearTimeout(timer)
-      options.signal?.removeEventListener('abort', onAbort)
-      source.destroy()
-      if (failure !== undefined) return reject(failure)
-      if (code === 0) return resolve()
-      if (code === sshFailureStatus) {
-        return reject(toSshConnectionError(target, stderr, `upload ${remotePath}`))
-      }
-
-      reject(toUploadError(target.name, remotePath, stderr))
-    })
+  let readError: unknown
+  source.on('error', (error) => {
+    readError = error
+    kill()
   })
+  source.on('data', () => {
+    reportProgress()
+    onProgress?.(source.bytesRead)
+  })
+  child.stdout.resume()
+  child.stdin.write(stdin)
+  source.pipe(child.stdin)
+
+  const { exit, stderr, hasStalled } = await ending.finally(() => {
+    signal?.removeEventListener('abort', kill)
+    source.destroy()
+  })
+
+  signal?.throwIfAborted()
+  if (readError) throw readError
+  if (exit === sshFailureStatus) throw toSshConnectionError(target, stderr, `upload ${remotePath}`)
+  if (exit !== 0) throw toUploadError(target.name, remotePath, hasStalled ? stallReason : stderr)
 }

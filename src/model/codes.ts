@@ -24,28 +24,31 @@ export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> 
 export const fillGenericCommands = (text: string): string =>
   fillPlaceholders(text, getCommandPlaceholders({}))
 
+const listPlaceholders = ({ machine, data }: Problem): Problem['data'] => ({
+  ...getCommandPlaceholders(hintContext),
+  ...(machine ? { machine } : {}),
+  ...data,
+})
+
+/** A journal can have a code that this release does not know, or a problem without its reason. */
+export const formatProblemMessage = (problem: Problem): string => {
+  const template = codes[problem.code]?.message
+  if (template === undefined) return JSON.stringify(problem.data)
+
+  const message = 'reason' in problem.data ? template : template.replace(/: \{reason\}$/, '')
+  return fillPlaceholders(message, listPlaceholders(problem)).trimEnd()
+}
+
 /** Returns the texts of a problem for display, with their placeholders filled in. */
 export const getProblemTexts = (
   problem: Problem,
 ): { title: string; message: string; remedy: string; exit: number } => {
-  const entry = codes[problem.code]
-  if (!entry) {
-    return { title: problem.code, message: JSON.stringify(problem.data), remedy: '', exit: 1 }
-  }
-
-  const data = {
-    ...getCommandPlaceholders(hintContext),
-    ...(problem.machine ? { machine: problem.machine } : {}),
-    ...problem.data,
-  }
-
-  // A problem in the journal of an earlier release may have no reason.
-  const message = 'reason' in data ? entry.message : entry.message.replace(/: \{reason\}$/, '')
+  const { title = problem.code, remedy = '', exit = 1 } = codes[problem.code] ?? {}
 
   return {
-    title: entry.title,
-    message: fillPlaceholders(message, data).trimEnd(),
-    remedy: problem.diagnosis?.hint ?? formatHint(entry.remedy, data),
-    exit: entry.exit,
+    title,
+    message: formatProblemMessage(problem),
+    remedy: problem.diagnosis?.hint ?? formatHint(remedy, listPlaceholders(problem)),
+    exit,
   }
 }

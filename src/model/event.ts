@@ -38,7 +38,8 @@ export type EventBody =
       /** The provider: local containers (`lab`) or existing hosts. */
       place: 'lab' | 'hosts'
       machines: string[]
-      steps?: number
+      /** A run starts before it has a plan, so `steps.planned` adds to this. */
+      steps: number
     }
   | { type: 'steps.planned'; steps: number }
   /** `machines` are those of the current batch. `done` and `total` count those of all batches. */

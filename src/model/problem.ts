@@ -1,3 +1,4 @@
+import { describeTimeout } from '../base/describe-error.js'
 import { type ProblemName, problemCodes } from './problem-codes.js'
 import type { ProblemData, ProblemNameWith } from './problem-data.js'
 
@@ -53,6 +54,24 @@ export interface CodeEntry {
  */
 export type CodeEntries = Record<`Q${number} ${string}`, CodeEntry>
 
+/** For example `cluster locked (owner: ann)`. */
+const describeWithoutTexts = ({ code, data }: Problem): string => {
+  const [name = ''] = Object.entries(problemCodes).find(([, known]) => known === code) ?? []
+  const details = Object.entries(data).map(([key, value]) => `${key}: ${value}`)
+
+  return name.replaceAll('-', ' ') + (details.length > 0 ? ` (${details.join(', ')})` : '')
+}
+
+let formatMessage = describeWithoutTexts
+
+/**
+ * Gives later errors the sentences of the reference as their messages. The library does that. A
+ * command loads these texts only when it shows a problem, because they would delay its start.
+ */
+export const useProblemMessages = (format: (problem: Problem) => string): void => {
+  formatMessage = format
+}
+
 /**
  * Thrown if work cannot continue. Contains the problem, and the cause if there was another error.
  */
@@ -62,13 +81,13 @@ export class ProblemError extends Error {
     readonly problem: Problem,
     options?: { cause?: unknown },
   ) {
-    super(`${problem.code} ${JSON.stringify(problem.data)}`, options)
+    super(`${problem.code}: ${formatMessage(problem)}`, options)
   }
 
   /** Short text of the cause, for the `reason` of another problem. */
   get summary(): string {
     const { code, data } = this.problem
-    if (data.timeoutMs !== undefined) return `no answer within ${data.timeoutMs} ms`
+    if (data.timeoutMs !== undefined) return describeTimeout(Number(data.timeoutMs))
 
     const detail = data.reason ?? data.message ?? data.said ?? data.stderr
     if (detail !== undefined && detail !== '') return String(detail).trim().slice(-300)
@@ -122,10 +141,17 @@ export const problemError: ProblemFactory<ErrorContext, ProblemError> = (
   context: ErrorContext = {},
 ) => new ProblemError(buildUncheckedProblem(name, data, context), { cause: context.cause })
 
+/** Several errors as one, whose message has a line for each. */
+export const combineErrors = (errors: readonly unknown[]): AggregateError => {
+  const lines = errors.map((error) => (error instanceof Error ? error.message : String(error)))
+  return new AggregateError(errors, lines.join('\n'))
+}
+
+export const combineProblems = (problems: readonly Problem[]): AggregateError =>
+  combineErrors(problems.map((problem) => new ProblemError(problem)))
+
 /** Throws one problem as a ProblemError, and several as an AggregateError of them. */
 export const throwIfProblems = (problems: readonly Problem[]): void => {
-  const [first, ...others] = problems.map((problem) => new ProblemError(problem))
-  if (!first) return
-
-  throw others.length === 0 ? first : new AggregateError([first, ...others])
+  const [first, ...others] = problems
+  if (first) throw others.length === 0 ? new ProblemError(first) : combineProblems(problems)
 }

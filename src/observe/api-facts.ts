@@ -1,7 +1,7 @@
 import { describeError } from '../base/describe-error.js'
 import { toPlainLine } from '../base/plain-line.js'
 import { fallBackTo } from '../base/trace.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
 import { measureLatencyMs } from './latency.js'

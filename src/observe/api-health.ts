@@ -3,7 +3,7 @@
 
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { discardError } from '../base/trace.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../client/kubernetes.js'
 import type { ApiService } from '../client/kubernetes-extension.js'
 import { formatObjectName } from '../client/kubernetes-object.js'

@@ -2,7 +2,7 @@
 // needs. What somebody has added to an object is no damage.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
 import type {
   BindingSubject,

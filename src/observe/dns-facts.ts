@@ -2,7 +2,7 @@
 // CoreDNS replicas still have the name servers that new ones would get.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
-import { describeError } from '../base/describe-error.js'
+import { describeError, isTimeoutMessage } from '../base/describe-error.js'
 import type { ConfigMap } from '../client/kubernetes-config.js'
 import type { Service } from '../client/kubernetes-network.js'
 import {
@@ -23,7 +23,7 @@ import {
   queryClusterDns,
   readDnsNode,
 } from './name-servers.js'
-import { findNetworkPolicy, isTimeoutMessage } from './restrictions.js'
+import { findNetworkPolicy } from './restrictions.js'
 
 export interface ClusterDnsFacts {
   servers: string[]

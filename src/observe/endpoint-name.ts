@@ -1,6 +1,6 @@
 import { describeError } from '../base/describe-error.js'
 import { type Resolve, resolveLocally } from '../base/resolve.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import { type Cluster, isSameApiEndpoint, listApiEndpoints } from '../model/cluster.js'
 import { apiEndpoints, userEndpointPort } from '../render/endpoint.js'
 import { observeEndpoint } from './api-facts.js'

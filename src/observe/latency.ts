@@ -3,7 +3,7 @@
 import { afresh } from '../base/afresh.js'
 import { setIdleTimeout } from '../base/idle-time.js'
 import { fallBackTo } from '../base/trace.js'
-import type { CallOptions, Timing } from '../client/http.js'
+import type { CallOptions, Timing } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 
 /** Any client computes about this long for a handshake and a request. */

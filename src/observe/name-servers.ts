@@ -1,6 +1,6 @@
 // Reads the name servers that pods have or would get on one node, and queries them from there.
 
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { Pod } from '../client/kubernetes-pod.js'
 import type { PodSpec } from '../client/kubernetes-pod-spec.js'

@@ -4,11 +4,11 @@
 import { X509Certificate } from 'node:crypto'
 import type { PeerCertificate } from 'node:tls'
 import { afresh } from '../base/afresh.js'
-import { describeError } from '../base/describe-error.js'
+import { describeError, isTimeoutMessage } from '../base/describe-error.js'
 import { splitPemBlocks } from '../base/pem.js'
 import { parseSubjectAltNames } from '../base/subject-alt-names.js'
 import { fallBackTo } from '../base/trace.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
 import type { Scale } from '../client/kubernetes-controller.js'
 import { getLeasesPath } from '../client/kubernetes-lease.js'
@@ -53,7 +53,7 @@ import {
 } from './permissions.js'
 import { listAnnouncedAddresses, queryPoolAddress } from './pool-addresses.js'
 import { isProbePod, listProbedMachines, queryProbes } from './probes.js'
-import { findNetworkPolicy, findTestPodRejection, isTimeoutMessage } from './restrictions.js'
+import { findNetworkPolicy, findTestPodRejection } from './restrictions.js'
 import { observeStartup } from './startup.js'
 
 export type Part =

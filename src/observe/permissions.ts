@@ -2,7 +2,7 @@
 // default roles grant. A component can look healthy without them, and be unable to work.
 
 import { mapWithConcurrency } from '../base/concurrency.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type {
   BindingSubject,

@@ -1,7 +1,7 @@
 // Reads the evidence that drain/stuck-pods.ts needs about the pods of a workload. Changes nothing.
 
 import { toPlainLine } from '../base/plain-line.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { Controller } from '../client/kubernetes-controller.js'
 import type { KubernetesEvent } from '../client/kubernetes-event.js'
 import type { Node } from '../client/kubernetes-node.js'

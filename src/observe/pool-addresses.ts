@@ -2,7 +2,7 @@
 // address of the pool may be needed. An ARP request reaches no application.
 
 import { isInPool } from '../base/ipv4.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ServiceL2Status } from '../client/kubernetes-metallb.js'
 import type { EndpointSlice, Service } from '../client/kubernetes-network.js'

@@ -4,7 +4,7 @@
 
 import { mapWithConcurrency } from '../base/concurrency.js'
 import { describeError } from '../base/describe-error.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { Service } from '../client/kubernetes-network.js'
 import type { LiveObject } from '../client/kubernetes-object.js'

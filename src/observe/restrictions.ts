@@ -1,7 +1,7 @@
 // Detects the user's admission policies and NetworkPolicies that block quorate's test pods, so that
 // checks can tell a deliberate restriction from a broken cluster.
 
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { type ApiError, parseApiError } from '../client/kubernetes-error.js'
 import { isExemptionName } from '../features/addons/render/policy-exemptions.js'
@@ -62,10 +62,6 @@ export const findTestPodRejection = async (
 
   return refusal.text.replace(/^pods "\S+" is forbidden: /, '')
 }
-
-/** A NetworkPolicy drops packets, so a connection that it blocks fails with a timeout. */
-export const isTimeoutMessage = (detail: string): boolean =>
-  /timeout|timed out|no answer within/.test(detail)
 
 /** The first NetworkPolicy that may block the pods of a namespace, as namespace/name. */
 export const findNetworkPolicy = async (

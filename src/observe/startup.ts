@@ -251,11 +251,10 @@ const findMissingImages = (
 }
 
 /** A validator quotes the line that it rejects, which can have a password. */
-const filterValidatorOutput = (finding: string): string =>
-  finding.replace(
-    /(?<= rejects its configuration: ).*/,
-    (line) => parseLogLine(line, new Set()).text,
-  )
+const describeRejection = (value: string): string => {
+  const [program, ...words] = value.split(' ')
+  return `${program} rejects its configuration: ${parseLogLine(words.join(' '), new Set()).text}`
+}
 
 /** The binaries, configuration files, certificates and keys that `apply` installs again. */
 const installedPath =
@@ -270,7 +269,7 @@ export const parseStartup = (
   const lines = text.split('\n')
   if (!lines.includes('end')) return { machine: machine.name, error: 'the response is incomplete' }
 
-  const boot = getValues(lines, 'boot').map(filterValidatorOutput)
+  const boot = [...getValues(lines, 'boot'), ...getValues(lines, 'rejected').map(describeRejection)]
   const missingPlugins =
     cluster.network.plugin.kind === 'routed'
       ? findMissingCniPlugins(getValues(lines, 'network'), getValues(lines, 'plugin'))

@@ -2,7 +2,8 @@
 // imports this file too.
 
 import { groupBy } from '../base/group-by.js'
-import { formatInteger, joinWithAnd, plural } from '../drill/report/format.js'
+import { joinNames } from '../base/join-names.js'
+import { formatInteger, plural } from '../drill/report/format.js'
 import type { OutageCase, OutageDomain, OutageGroup, PredictedOutage } from '../model/outage.js'
 
 /** Names the first few, and counts the others: "a, b, c and 4 more". */
@@ -85,7 +86,7 @@ export const listCompanions = (
 }
 
 const formatCompanions = (companions: readonly string[]): string[] =>
-  companions.length > 0 ? [`takes down ${joinWithAnd(companions)}`] : []
+  companions.length > 0 ? [`takes down ${joinNames(companions)}`] : []
 
 /** All that is known about one case, without its domains. */
 export const describeCase = (item: OutageCase, maxNames: number): string =>

@@ -13,12 +13,14 @@ import { labMirrorUrl, registriesDir, registryFiles } from './registries.js'
 
 export { labRegistryPort } from './registries.js'
 
+export const containerdMainConfigPath = '/etc/containerd/config.toml'
+
 /**
  * On a host, the main file belongs to the user. guest/services/containerd-config.sh adds
  * quorate's.
  */
 export const containerdConfigPath = ({ isHost }: RenderOptions): string =>
-  `/etc/containerd/${isHost ? 'quorate' : 'config'}.toml`
+  isHost ? '/etc/containerd/quorate.toml' : containerdMainConfigPath
 
 const combineScriptPath = `${libexec}/containerd-config`
 const combinedPath = '/run/quorate-containerd/config.toml'

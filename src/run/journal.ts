@@ -31,13 +31,6 @@ const generateRunId = (now: Date): string => {
   return `${timestamp}-${randomBytes(2).toString('hex')}`
 }
 
-/**
- * Version 1 of the event format requires a step count in `run.started`. A run starts before it has
- * a plan, so the count defaults to 0, and `steps.planned` reports the real one later.
- */
-const withCompatibilityFields = (body: EventBody): EventBody =>
-  body.type === 'run.started' ? { ...body, steps: body.steps ?? 0 } : body
-
 const isProgress = ({ type }: Event): boolean =>
   type === 'step.progress' || type.startsWith('wait.')
 
@@ -62,7 +55,7 @@ export const startRun = (
         run: id,
         seq: seq++,
         at: now().toISOString(),
-        ...withCompatibilityFields(body),
+        ...body,
       }
 
       if (replayBuffer.length < maxReplayedEvents && !isProgress(event)) {

@@ -3,7 +3,7 @@ import { userEncryptionConfigPath } from '../features/encryption/steps/unsafe-ch
 import { fastFailoverPaths } from '../features/fast-failover/render/service.js'
 import { metricsPaths } from '../features/metrics/render/services.js'
 import type { MachineFactsQuery } from '../observe/machine-script.js'
-import { registriesScriptPath } from '../render/containerd.js'
+import { containerdMainConfigPath, registriesScriptPath } from '../render/containerd.js'
 import { uploadStamp } from './binaries.js'
 import { controlPlaneFiles } from './control-plane.js'
 import { recordPath } from './edits/last-written.js'
@@ -46,6 +46,6 @@ export const buildStepFactsQuery = (files: readonly string[]): MachineFactsQuery
     ...obsoleteFiles,
     ...listInstalledBinaryPaths(),
   ],
-  written: balancerConfigPaths,
+  written: [...balancerConfigPaths, containerdMainConfigPath],
   units: managedUnits,
 })

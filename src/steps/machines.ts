@@ -37,7 +37,12 @@ import {
   stopInterimProxy,
 } from './interim-proxy.js'
 import { notifyUnits } from './notify-units.js'
-import { hasObsoleteFiles, removeObsoleteFilesScript } from './obsolete-files.js'
+import {
+  hasObsoleteFiles,
+  hasReplacedContainerdConfig,
+  removeObsoleteFilesScript,
+  returnContainerdConfigScript,
+} from './obsolete-files.js'
 import {
   buildPendingUnitsFile,
   clearPendingUnitsScript,
@@ -466,6 +471,9 @@ const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
   const keptFiles = comparisons.filter(({ action }) => action === 'keep').map(({ file }) => file)
   const filesToWrite = filesWithPasswords.filter((file) => !keptFiles.includes(file))
   const writtenFiles = await writeFiles(ctx, machine, filesToWrite, activation)
+  if (hasReplacedContainerdConfig(facts, desiredFiles)) {
+    await ctx.fleet.machine(machine).sh(returnContainerdConfigScript, { timeoutMs: 30_000 })
+  }
 
   const needsActivation = activation.actions.size > 0 || activation.isResuming
   const needsCleanUp = hasObsoleteFiles(facts) || unusedPaths.length > 0

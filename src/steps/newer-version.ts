@@ -1,3 +1,4 @@
+import { isNewerVersion } from '../base/version.js'
 import type { MachineFacts } from '../model/observed.js'
 
 export interface NewerVersion {
@@ -5,9 +6,6 @@ export interface NewerVersion {
   from: string
   to: string
 }
-
-const { compare } = new Intl.Collator('en', { numeric: true })
-export const isNewer = (version: string, other: string): boolean => compare(version, other) > 0
 
 /**
  * The named binaries that are newer in the bundle than on the machine. An older bundle replaces
@@ -22,7 +20,7 @@ export const findNewerBinaries = (
   for (const name of names) {
     const from = versions[name]
     const to = bundleVersions[name]
-    if (from && to && isNewer(to, from)) updates.push({ name, from, to })
+    if (from && to && isNewerVersion(to, from)) updates.push({ name, from, to })
   }
 
   return updates

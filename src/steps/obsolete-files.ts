@@ -1,7 +1,8 @@
 import { guestScript } from '../machine/guest-script.js'
-import { libexec } from '../model/managed-file.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
+import { containerdMainConfigPath } from '../render/containerd.js'
 import { etcdGateUnit } from '../render/etcd-health-gate.js'
 import { adoptedStamp } from './stamp.js'
 
@@ -39,4 +40,19 @@ export const hasObsoleteFiles = ({ files }: MachineFacts): boolean =>
 export const removeObsoleteFilesScript = guestScript('install/remove-old-files.sh', {
   units: obsoleteUnits.map((pair) => pair.join(' ')).join('\n'),
   files: obsoletePaths.join(' '),
+})
+
+/**
+ * Whether quorate's file stands in for the containerd configuration of the host's owner. The new
+ * files merge that with quorate's settings, so it must return before containerd restarts.
+ */
+export const hasReplacedContainerdConfig = (
+  { written }: MachineFacts,
+  desiredFiles: readonly ManagedFile[],
+): boolean =>
+  written.includes(containerdMainConfigPath) &&
+  !desiredFiles.some(({ path }) => path === containerdMainConfigPath)
+
+export const returnContainerdConfigScript = guestScript('install/return-containerd-config.sh', {
+  config: containerdMainConfigPath,
 })

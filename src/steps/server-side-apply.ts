@@ -1,6 +1,6 @@
 import { createSharedSignal } from '../base/shared-signal.js'
 import { until } from '../base/until.js'
-import type { CallOptions } from '../client/http.js'
+import type { CallOptions } from '../client/http-message.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isTransient } from '../client/kubernetes-error.js'
 import {

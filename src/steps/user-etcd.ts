@@ -3,6 +3,7 @@
 
 import { describeError } from '../base/describe-error.js'
 import { fallBackTo } from '../base/trace.js'
+import { isOlderVersion } from '../base/version.js'
 import { TransportError } from '../client/transport.js'
 import { quorumSize } from '../model/cluster.js'
 import { ProblemError, problem } from '../model/problem.js'
@@ -18,17 +19,6 @@ import type { StepStatus, StepWork } from './step.js'
 export const minimumEtcdVersion = '3.5.24'
 
 const queryTimeoutMs = 4000
-
-/** Compares versions such as "3.5.24" numerically. The result is negative if `a` is older. */
-export const compareEtcdVersions = (a: string, b: string): number => {
-  const [left, right] = [a, b].map((text) => text.replace(/^v/, '').split(/[.-]/).map(Number))
-  for (const i of [0, 1, 2]) {
-    const difference = (left?.[i] || 0) - (right?.[i] || 0)
-    if (difference !== 0) return difference
-  }
-
-  return 0
-}
 
 /** Whether the endpoint did not respond at all. Rejecting a certificate is a response. */
 const isUnreachable = (error: unknown): boolean =>
@@ -72,7 +62,7 @@ const blockIfUnusable = (
   { version, alarms, leaderId }: EndpointStatus,
   memberCount: number,
 ): StepStatus | undefined => {
-  if (compareEtcdVersions(version, minimumEtcdVersion) < 0) {
+  if (isOlderVersion(version, minimumEtcdVersion)) {
     return block('external-etcd-too-old', { endpoint, version, minimum: minimumEtcdVersion })
   }
 

@@ -46,7 +46,7 @@ export interface Outages {
   /** Failures of the manager itself. Covers those that its drill faults refer to. */
   own: Partial<Record<VipManagerFailure, Outage>>
   /** The rows for its own processes in the table of predicted outages. */
-  rows: readonly { failure: string; outage: Outage }[]
+  rows: readonly { failure: string; kind: VipManagerFailure }[]
   /** The setting that decides how soon a lost holder is noticed, for reports. */
   detection: (timing: Timing) => { name: string; ms: number }
 }

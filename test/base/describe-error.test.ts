@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest'
-import { describeError, isConnectionRefused } from '../../src/base/describe-error.js'
+import {
+  describeError,
+  isConnectionRefused,
+  isTimeoutMessage,
+} from '../../src/base/describe-error.js'
 import { problemError } from '../../src/model/problem.js'
-import { isTimeoutMessage } from '../../src/observe/restrictions.js'
 
 const withCode = (message: string, code: string): Error =>
   Object.assign(new Error(message), { code })

@@ -313,13 +313,13 @@ describe('import changes nothing', () => {
   it('if the archive is incomplete', async () => {
     const { sizeBytes } = await exportBundle(archive, { cache, pinsDir, emit })
     await truncate(archive, Math.floor(sizeBytes * 0.6))
-    await expectRejection('the archive ends too early')
+    await expectRejection('Unexpected end of data')
   })
 
   it('if the file is not an archive', async () => {
     await expectRejection('there is no such file')
     await writeFile(archive, 'something'.repeat(1000))
-    await expectRejection('not a tar archive')
+    await expectRejection('Invalid tar header')
     execFileSync('tar', ['-cf', archive, '-C', pinsDir, 'bundle.yaml'])
     await expectRejection('it does not begin with quorate-bundle.json')
   })

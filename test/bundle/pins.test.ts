@@ -15,6 +15,7 @@ import { contentKey } from '../../src/bundle/ready.js'
 import { parseReference } from '../../src/bundle/registry.js'
 import { fillBinaryName, toMirrorUrl } from '../../src/bundle/release-url.js'
 import { sameBinariesAs } from '../../src/bundle/same-binaries.js'
+import { parseStoredBundle } from '../../src/bundle/stored-bundle.js'
 import { getUnrecordedVersions, pinnedModules } from '../../src/config/component-versions.js'
 import { knownVersions, kubernetesVersions } from '../../src/config/versions.js'
 import { builtInAddons } from '../../src/features/addons/render/built-in.js'
@@ -260,7 +261,9 @@ it.each([
 ])(
   'the bundle of release 0.4.0 for %s %j keeps its digest, so that its clusters need no new one',
   async (kubernetesVersion, optional, digest) => {
-    const desired = toBundleSpec({ kubernetesVersion, optional, binaries: {} })
+    const desired = toBundleSpec(
+      parseStoredBundle(JSON.stringify({ kubernetesVersion, optional, binaries: {} })),
+    )
     const pins = await readSelectedPins({ ...desired, processor: 'amd64' })
 
     expect(await contentKey(pins, pinsDir)).toBe(digest)

@@ -117,7 +117,7 @@ describe('a proxy', () => {
     const port = await listen(proxy)
     process.env.https_proxy = `http://127.0.0.1:${port}`
     await expect(get('https://dl.example/')).rejects.toMatchObject({
-      cause: { message: `the proxy 127.0.0.1:${port} returned status 403` },
+      cause: { message: `the proxy 127.0.0.1:${port}: 403 Forbidden` },
     })
   })
 })
@@ -144,11 +144,9 @@ it('follows redirects, and sends credentials only to the first server', async ()
   expect(authorizations).toEqual(['Bearer x', 'Bearer x', undefined])
 })
 
-it('verifies the certificate of a server, and reuses the connection', async () => {
+it('verifies the certificate of a server', async () => {
   const { key, cert } = await (await TestCa.make()).leaf('server', { dns: ['localhost'] })
-  const server = createTlsServer({ key, cert }, ({ socket }, response) =>
-    response.end(String(socket.remotePort)),
-  )
+  const server = createTlsServer({ key, cert }, (_, response) => response.end('secure'))
   const url = `https://localhost:${await listen(server)}/`
 
   await expect(get(url)).rejects.toMatchObject({
@@ -156,5 +154,5 @@ it('verifies the certificate of a server, and reuses the connection', async () =
   })
 
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
-  expect(await get(url)).toBe(await get(url))
+  expect(await get(url)).toBe('200 secure')
 })

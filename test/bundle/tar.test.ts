@@ -62,7 +62,7 @@ describe('tar', () => {
           const expected = files.map(({ path, mode, body }) => ({
             path,
             mode,
-            type: '0',
+            type: 'file',
             body: Buffer.from(body).toString('hex'),
           }))
 
@@ -91,16 +91,17 @@ describe('tar', () => {
     const whole = buildArchive([{ path: 'a', mode: 0o644, body: Buffer.alloc(1000, 1) }])
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: whole.length - 1025 }), async (cut) => {
-        await expect(read(whole.subarray(0, cut))).rejects.toThrow('the archive ends too early')
+        await expect(read(whole.subarray(0, cut))).rejects.toThrow('Unexpected end of data')
       }),
+      { examples: [[0], [512], [1536]] },
     )
   })
 
   it('rejects other data', async () => {
-    await expect(read(Buffer.alloc(4096, 'quorate'))).rejects.toThrow('not a tar archive')
+    await expect(read(Buffer.alloc(4096, 'quorate'))).rejects.toThrow('Invalid tar header')
     const damaged = buildArchive([{ path: 'a', mode: 0o644, body: Buffer.alloc(10) }])
     damaged[3] = 65
-    await expect(read(damaged)).rejects.toThrow('not a tar archive')
+    await expect(read(damaged)).rejects.toThrow('Invalid tar header')
   })
 
   it.each(['gnu', 'posix', 'ustar'])('reads what GNU tar writes as %s', async (format) => {
@@ -130,9 +131,9 @@ describe('tar', () => {
           Buffer.from(body, 'hex').toString(),
         ]),
       ).toEqual([
-        ['link', '2', ''],
-        [longPath, '0', 'long'],
-        ['tool', '0', 'x'],
+        ['link', 'symlink', ''],
+        [longPath, 'file', 'long'],
+        ['tool', 'file', 'x'],
       ])
     } finally {
       await rm(dir, { recursive: true, force: true })

@@ -214,12 +214,3 @@ it.each(lockFlags.map((flag) => ({ name: longFlag(flag), key: flagKey(flag) })))
     expect(Object.values(parseLockFlags({ lock: 'web', [key]: 'given' }))).toContain('given')
   },
 )
-
-it.each(['bundle build', 'bundle list'])('%s accepts --processor for --arch', async (path) => {
-  const spec = commands.find((command) => command.path === path)
-
-  const withAlias = await traceCommand(spec, ['--processor', 'arm64'])
-
-  expect(withAlias).toContain('arm64')
-  expect(withAlias).toBe(await traceCommand(spec, ['--arch', 'arm64']))
-})

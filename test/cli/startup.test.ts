@@ -39,7 +39,8 @@ const listLoadedModules = (...entries: string[]) => {
 describe('quorate --help', () => {
   const { files, packages } = listLoadedModules('cli/main.ts', 'cli/run-process.ts')
   it('loads the table of commands', () => expect(files).toContain('cli/commands/up.ts'))
-  it('loads no package except the parser', () => expect(packages).toEqual(['commander']))
+  it('loads no package except the parser and the widths of characters', () =>
+    expect(packages).toEqual(['commander', 'fast-string-width']))
   it('loads nothing of --debug', () =>
     expect(files.filter((file) => /trace|debug/.test(file))).toEqual([]))
 

@@ -1,9 +1,10 @@
+import { stripVTControlCharacters } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatAge, formatElapsed, formatElapsedRange } from '../../src/cli/duration.js'
 import { formatTable } from '../../src/cli/output/table.js'
 import { formatSourceLine } from '../../src/cli/source-line.js'
-import { createPalette, displayWidth, stripStyle, truncateTo } from '../../src/cli/style.js'
+import { createPalette, displayWidth, truncateTo } from '../../src/cli/style.js'
 
 describe('truncateTo', () => {
   it('never exceeds the width, and keeps as much text as possible', () => {
@@ -15,7 +16,8 @@ describe('truncateTo', () => {
         (text, width, coloured) => {
           const styled = coloured ? createPalette(true).red(text) : text
           expect(displayWidth(truncateTo(styled, width))).toBeLessThanOrEqual(width)
-          if (text.length <= width) expect(stripStyle(truncateTo(styled, width))).toBe(text)
+          if (text.length <= width)
+            expect(stripVTControlCharacters(truncateTo(styled, width))).toBe(text)
         },
       ),
     )
@@ -28,7 +30,7 @@ describe('truncateTo', () => {
 describe('table', () => {
   it('aligns by visible width and fills empty cells', () => {
     const { green } = createPalette(true)
-    const lines = stripStyle(
+    const lines = stripVTControlCharacters(
       formatTable(
         ['NAME', 'STATUS', 'ZONE'],
         [
@@ -100,4 +102,9 @@ describe('formatSourceLine', () => {
 
   it('accepts a column after the end of the line', () =>
     expect(formatSourceLine('ab', 40)).toEqual({ shown: 'ab', caret: 2, length: 1 }))
+})
+
+it('gives wide characters two columns, and combining marks none', () => {
+  expect(['数据库', 'e\u0301', '✓ ok'].map(displayWidth)).toEqual([6, 1, 4])
+  expect(truncateTo('数据库 down', 6)).toBe('数据…')
 })

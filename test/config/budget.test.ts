@@ -9,6 +9,7 @@ import {
 import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/components.js'
 import { etcdElectionMs } from '../../src/config/outage/etcd.js'
 import { getTiming, timings } from '../../src/config/timing.js'
+import { predict } from '../../src/drill/predict.js'
 import { balancerKinds, type Cluster, controlPlanes, timingNames } from '../../src/model/cluster.js'
 import {
   combineParallel,
@@ -177,6 +178,25 @@ describe('predictOutages', () => {
       findOutage({ ...defaultCluster(), balancer }, /server frozen/)?.highMs
     expect(frozenMs('nginx-keepalived')).toBe(frozenMs('haproxy-keepalived') + 300)
   })
+
+  it.each(balancerKinds)(
+    'promises no shorter outage than the drill allows, with %s',
+    (balancer) => {
+      const cluster = { ...defaultCluster(), balancer }
+      const kinds = {
+        'API server frozen': 'api-server-frozen',
+        'etcd leader killed': 'etcd-leader-lost',
+        'etcd leader loses power': 'control-plane-lost',
+        'a zone loses power': 'zone-lost',
+        'pods that use': 'pods-entry',
+      }
+
+      for (const [failure, kind] of Object.entries(kinds)) {
+        const { highMs } = findOutage(cluster, new RegExp(failure))
+        expect(highMs, failure).toBeGreaterThanOrEqual(predict(kind, cluster).worstMs)
+      }
+    },
+  )
 
   it('shortens the grace period of standard only where nodes reach another API server quickly', () => {
     const cluster = { ...defaultCluster(), timing: 'standard' }

@@ -31,7 +31,6 @@ describe('a cluster file as people type it', () => {
     ['another letter case of the kind', 'Cluster', 'cluster'],
     ['another letter case in a list', 'etcd]', 'ETCD]'],
     ['CRLF', /\n/g, '\r\n'],
-    ['a byte order mark', /^/, '\ufeff'],
     ['any character in a comment', 'spec:', 'spec: # a\u00a0\u201cb\u201d'],
   ])('means the same with %s', (_, from, to) => {
     expect(cluster).toBeDefined()

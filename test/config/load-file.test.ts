@@ -32,13 +32,18 @@ describe('loadClusterFile', () => {
     expect(await getLoadError(directory)).toMatch(/it is a directory$/)
   })
 
-  it('reports a file that is not text', async () => {
-    writeFileSync(join(directory, 'bytes.yaml'), Buffer.from([0x6e, 0xff, 0xfe, 0x00]))
-    expect(await getLoadError(join(directory, 'bytes.yaml'))).toMatch(/it is not UTF-8 text$/)
+  it('reports where a file is not UTF-8', async () => {
+    writeFileSync(join(directory, 'latin.yaml'), `# a\n# f\u00fcr\n${text}`, 'latin1')
+
+    expect((await loadClusterFile(join(directory, 'latin.yaml'))).problems).toMatchObject([
+      { data: { found: 'a byte that is not UTF-8' }, at: { line: 2, column: 4 } },
+    ])
   })
 
-  it('accepts a byte order mark and CR LF line ends', async () => {
-    writeFileSync(join(directory, 'windows.yaml'), `\uFEFF${text.replaceAll('\n', '\r\n')}`)
+  it.each(['utf8', 'utf16le'])('accepts a byte order mark and CR LF in %s', async (encoding) => {
+    const content = `\uFEFF${text.replaceAll('\n', '\r\n')}`
+    writeFileSync(join(directory, 'windows.yaml'), content, encoding)
+
     const { cluster, problems } = await loadClusterFile(join(directory, 'windows.yaml'))
     expect(problems).toEqual([])
     expect(cluster?.machines).toHaveLength(3)

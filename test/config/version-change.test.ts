@@ -1,9 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import {
-  compareVersions,
-  findVersionChangeProblem,
-  nextVersion,
-} from '../../src/config/version-change.js'
+import { compareVersions } from '../../src/base/version.js'
+import { findVersionChangeProblem, nextVersion } from '../../src/config/version-change.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 
 describe('a change of the Kubernetes version', () => {

@@ -112,6 +112,16 @@ it('does not patch a line whose command it has replaced', async () => {
   expect(patch.text).not.toContain('{dig}')
 })
 
+it('keeps the byte order mark of a script in the context of a patch', async () => {
+  const haproxy = 'listen api\n  bind :6443\n  mode tcp\n  timeout client 50s\n'
+  const servers = '  server a 192.0.2.1:6443 check\n  server b 192.0.2.2:6443 check\n'
+  const script = `\uFEFFcat > haproxy.cfg <<EOF\n${haproxy}${servers}EOF\n`
+  const { patch } = await runDoctorAsJson(createDirectory({ 'a.sh': script }), '.', '--diff')
+
+  expect(patch.text).toContain('\n \uFEFFcat > haproxy.cfg')
+  expect(patch.text).toContain('+  timeout client 1h')
+})
+
 describe('keepalived.conf', () => {
   const instance = configurations['/etc/keepalived/keepalived.conf']('eth0')
 

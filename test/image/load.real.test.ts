@@ -164,7 +164,7 @@ describe('image load gives one message, and stores nothing, for', () => {
       () => 'web.tar',
       'Q2501: web.tar is neither a file nor the name of an image',
     ],
-    ['a text file', () => file('web.tar', 'text\n'.repeat(200)), 'not a tar archive'],
+    ['a text file', () => file('web.tar', 'text\n'.repeat(200)), 'Invalid tar header'],
     [
       'a file system',
       () => file('web.tar', buildTarArchive({ 'bin/sh': '' })),
@@ -173,7 +173,7 @@ describe('image load gives one message, and stores nothing, for', () => {
     [
       'half an archive',
       () => file('web.tar', readFileSync(createValidImage().archive).subarray(0, 2000)),
-      'ends too early',
+      'Unexpected end of data',
     ],
     [
       'half a compressed archive',

@@ -106,7 +106,9 @@ it('repeats a script after a timeout only for a caller that allows more time', a
 it('keeps the deadline of a caller that joins a more patient one', async () => {
   const { machine, calls } = setUpPending()
   const patient = machine.sh('x', { timeoutMs: 30_000 })
-  await expect(machine.sh('x', { timeoutMs: 10 })).rejects.toThrow('"timeoutMs":10}')
+  await expect(machine.sh('x', { timeoutMs: 10 })).rejects.toMatchObject({
+    problem: { data: { timeoutMs: 10 } },
+  })
 
   calls[0]?.finish()
   expect((await patient).stdout).toBe('done')

@@ -29,7 +29,7 @@ describe('a fleet of fake machines', () => {
   it('contains only its machines, and opens no connections', async () => {
     const fleet = fakeFleet([{ name: 'a', address: '10.99.0.11' }])
     expect(fleet.machine('a')).toBe(fleet.fakes.get('a'))
-    expect(() => fleet.machine('b')).toThrow(/Q4030.*"a"/)
+    expect(() => fleet.machine('b')).toThrow(/Q4030.* a/)
     await expect(fleet.dial('10.99.0.11', 22, { timeoutMs: 1 })).rejects.toThrow(/Q3010/)
   })
 

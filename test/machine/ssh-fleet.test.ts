@@ -10,7 +10,7 @@ describe('a fleet over SSH', () => {
     const fleet = createSshFleet(cluster)
     expect(fleet.isLab).toBe(false)
     expect(fleet.machine('b')).toMatchObject({ name: 'b', address: '127.0.0.2' })
-    expect(() => fleet.machine('c')).toThrow(/Q4030 .*"a, b"/)
+    expect(() => fleet.machine('c')).toThrow(/Q4030: .*a, b/)
     expect(getMachineByName(cluster.machines, 'a').address).toBe('127.0.0.1')
   })
 

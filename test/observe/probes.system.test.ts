@@ -8,9 +8,9 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { isTimeoutMessage } from '../../src/base/describe-error.js'
 import { runProcess } from '../../src/machine/process.js'
 import { queryPod } from '../../src/observe/probes.js'
-import { isTimeoutMessage } from '../../src/observe/restrictions.js'
 import { demo } from '../support/demo.js'
 
 const servers = `

@@ -226,9 +226,9 @@ printf '%s\\n' "- --cert=$p/a.crt" "- --key=$p/a.key" "# - --old=$p/b.key" > /et
     ['crashes on', install('vip', 'echo bug; kill -9 $$'), 'bug'],
     ['is not there to read', '', 'vip: No such file or directory'],
   ])('evaluates a validator that %s its file', (_, setup, reason) => {
-    expect(collectFindings(buildStartupScript({ validator: 'vip 3' }), setup)).toBe(
-      reason && `boot vip rejects its configuration: ${reason}`,
-    )
+    expect(
+      collectFindings(buildStartupScript({ validator: 'vip 3' }), setup, /^(boot|rejected) /),
+    ).toBe(reason && `rejected vip ${reason}`)
   })
 
   const nodeScript = buildStartupScript({ enabled: 'kubelet.service' })

@@ -169,3 +169,11 @@ describe('the hint', () => {
     )
   })
 })
+
+it('hides a password in the line that a validator quotes, whatever the words around it', () => {
+  const lines = [...healthyLines, 'rejected keepalived (Line 7) auth_pass hunter2-Xq9', 'end']
+  const { boot } = parseStartup(demo, machine, lines.join('\n'))
+
+  expect(boot.join()).toContain('keepalived rejects its configuration')
+  expect(boot.join()).not.toContain('hunter2')
+})

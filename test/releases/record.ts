@@ -8,7 +8,6 @@ import { dirname, join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { createTestImage } from '../image/support/images.js'
-import { surfaceOf } from '../releases/support/surface.js'
 import { shapes } from '../support/kubeadm/hosts.js'
 import { ownersCluster } from '../support/kubeadm/owner.js'
 import { clusters, machine, started } from '../support/lab/clusters.js'
@@ -46,9 +45,6 @@ base64 /tmp/recorded.tar.gz`
 
   writeFileSync(join(outputDir, `${name}.tar.gz`), Buffer.from(await sh(script), 'base64'))
 }
-
-it('surface', async () =>
-  writeFileSync(join(outputDir, 'surface.txt'), `${(await surfaceOf(resolve('.'))).join('\n')}\n`))
 
 describe('lab', () => {
   const name = 'recorded'

@@ -13,6 +13,7 @@ import { describe, expect, it } from 'vitest'
 import { readBundleArchive } from '../../src/bundle/archive-index.js'
 import { findReusableBinaries } from '../../src/bundle/convert-bundle.js'
 import { readPins, selectPins } from '../../src/bundle/pins.js'
+import { parseStoredBundle } from '../../src/bundle/stored-bundle.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
@@ -219,7 +220,7 @@ describe('a bundle archive', () => {
   it('supplies only binaries with the pinned version', async () => {
     const pins = selectPins(await readPins('v1.36.3'), {})
     const binaries = { kubelet: 'objects/kubernetes-1/kubelet', etcd: 'objects/etcd-1/etcd' }
-    const previous = { kubernetesVersion: 'v1.36.3', source: 'modules' as const, binaries }
+    const previous = parseStoredBundle(JSON.stringify({ kubernetesVersion: 'v1.36.3', binaries }))
 
     expect(findReusableBinaries(previous, pins).get('kubelet')).toBe('kubernetes-1')
     expect([

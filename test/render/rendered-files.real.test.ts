@@ -471,19 +471,6 @@ BinaryName = "/usr/bin/nvidia-container-runtime"
     },
   )
 
-  withBundleBinary('containerd')(
-    'uses the file again that an earlier version of quorate replaced',
-    async () => {
-      const output = await startOnHost({
-        [mainConfigPath]: '# Written by quorate; x\n',
-        [`${mainConfigPath}.before-quorate`]: mirror,
-      })
-
-      expect(output).toContain("endpoint = ['https://mirror.example']")
-      expect(output).not.toContain('before-quorate')
-    },
-  )
-
   withBundleBinary('containerd')('does not start if it cannot run pods', async () => {
     const invalidConfig = `version = 2\n[plugins."io.containerd.grpc.v1.cri".containerd]\ndefault_runtime_name = "missing"\n`
     expect(await startOnHost({ [mainConfigPath]: invalidConfig })).toMatch(/containerd: .*cri/)

@@ -138,6 +138,17 @@ describe('the files of a machine', () => {
     expect(await state()).toBe('done')
   })
 
+  it("return the owner's containerd configuration, but not in place of a desired one", async () => {
+    const path = '/etc/containerd/config.toml'
+    const script = '# guest/install/return-containerd-config.sh'
+
+    expect(await fakeHost([], undefined, files, [path]).configure()).toContain(script)
+    expect(await fakeHost([], undefined, files, []).configure()).not.toContain(script)
+
+    const inLab = fakeHost([], undefined, [{ path, content: 'x' }], [path])
+    expect(await inLab.configure()).not.toContain(script)
+  })
+
   it('of an earlier version are removed, even without other changes', async () => {
     const { disk, configure, state } = fakeHost(['haproxy.service'])
     await configure()

@@ -14,7 +14,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { buildStepFactsQuery } from '../../src/steps/facts-query.js'
-import { obsoleteFiles, removeObsoleteFilesScript } from '../../src/steps/obsolete-files.js'
+import {
+  obsoleteFiles,
+  removeObsoleteFilesScript,
+  returnContainerdConfigScript,
+} from '../../src/steps/obsolete-files.js'
 import { colocated, externalEtcd, fast, stacked } from '../render/support/clusters.js'
 
 /**
@@ -118,4 +122,20 @@ it('every machine is checked for obsolete files, and none of them is still in us
       }
     }
   }
+})
+
+it.each([
+  ['a copy', '# Written by quorate; x', 'of the owner', 'of the owner'],
+  ['no copy', '# Written by quorate; x', undefined, undefined],
+  ['a newer file of the owner', 'newer', 'of the owner', 'newer'],
+])("the owner's containerd configuration returns, with %s", (_, current, copy, expected) => {
+  const config = join(dir, 'config.toml')
+  writeFileSync(config, `${current}\n`)
+  if (copy) writeFileSync(`${config}.before-quorate`, `${copy}\n`)
+
+  const script = returnContainerdConfigScript.replaceAll('/etc/containerd', dir)
+  execFileSync('sh', ['-c', script])
+  execFileSync('sh', ['-c', script])
+
+  expect(existsSync(config) ? readFileSync(config, 'utf8').trim() : undefined).toBe(expected)
 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { EtcdClient, EtcdStatus } from '../../src/client/etcd.js'
 import { TransportError } from '../../src/client/transport.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { checkUserEtcd, compareEtcdVersions } from '../../src/steps/user-etcd.js'
+import { checkUserEtcd } from '../../src/steps/user-etcd.js'
 
 const healthy = (change: Partial<EtcdStatus> = {}): EtcdStatus => ({
   memberId: 'a',
@@ -124,11 +124,5 @@ describe('a user-managed etcd', () => {
     expect(await getBlockingCode([healthy(), down, down], false)).toBe('Q4027')
     expect(await getBlockingCode([down, down, down])).toBe('Q4024')
     expect(await getBlockingCode([healthy(), certificateError, healthy()])).toBe('Q4024')
-  })
-
-  it('has its versions compared as numbers, not as text', () => {
-    expect(compareEtcdVersions('3.5.9', '3.5.24')).toBeLessThan(0)
-    expect(compareEtcdVersions('3.10.0', '3.5.24')).toBeGreaterThan(0)
-    expect(compareEtcdVersions('v3.6.0-rc.1', '3.6.0')).toBe(0)
   })
 })

@@ -2,6 +2,7 @@
 // binaries and images that machines need for one Kubernetes version.
 
 import { canRunLocally } from '../../base/architecture.js'
+import { compareVersions } from '../../base/version.js'
 import { getBundleArchitecture } from '../../bundle/bundle-spec.js'
 import { openCache } from '../../bundle/cache.js'
 import { prepareBundle } from '../../bundle/ensure.js'
@@ -12,7 +13,6 @@ import { pruneCache } from '../../bundle/prune.js'
 import { listReadyBundles } from '../../bundle/ready.js'
 import { verifyObjects } from '../../bundle/verify.js'
 import { defaults } from '../../config/defaults.js'
-import { compareVersions } from '../../config/version-change.js'
 import { isPinned, knownVersions, kubernetesVersions } from '../../config/versions.js'
 import { listLabImagesInUse } from '../../lab/image.js'
 import { problem } from '../../model/problem.js'

@@ -5,7 +5,7 @@ import { loadClusterFile } from '../../config/load.js'
 import { loadTogether } from '../../config/load-together.js'
 import { withProtections } from '../../config/protections/protections.js'
 import { toYaml } from '../../config/to-yaml.js'
-import { ProblemError } from '../../model/problem.js'
+import { combineProblems } from '../../model/problem.js'
 import { findRecordedHost } from '../../operate/state/recorded-hosts.js'
 import { findRecordedSpecs } from '../../operate/state/recorded-specs.js'
 import type { ConfigOperations } from '../load.js'
@@ -18,13 +18,7 @@ const defaults = async (file: string | undefined): Promise<string> => {
   if (file === undefined) return toYaml(withProtections(builtInCluster()))
 
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost(), findRecordedSpecs())
-  if (!cluster) {
-    throw new AggregateError(
-      problems
-        .filter((problem) => problem.severity === 'error')
-        .map((problem) => new ProblemError(problem)),
-    )
-  }
+  if (!cluster) throw combineProblems(problems.filter(({ severity }) => severity === 'error'))
 
   return toYaml(findRecordedSpecs()(cluster.name) ? cluster : withProtections(cluster))
 }

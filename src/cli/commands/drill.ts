@@ -57,7 +57,7 @@ export const drill = defineCommand({
       about: 'Run directory; default: a new one in the state directory, which `quorate down` keeps',
     },
     { flags: '--compare <directory>', about: 'Run directory of an earlier drill to compare with' },
-    { ...yesFlag, alias: '--confirm' },
+    yesFlag,
     {
       flags: '--lose-quorum',
       about:

@@ -63,14 +63,9 @@ const explainProblems = async (query: string | undefined, context: Context): Pro
     return 0
   }
 
-  // A code from an earlier release leads to the code that replaced it.
-  const { previousCodes } = await import('../../model/codes/releases.js')
-  const successor = previousCodes[query.toUpperCase()]
-  const code =
-    successor ??
-    Object.keys(codes).find(
-      (key) => key === query.toUpperCase() || codes[key]?.name === query.toLowerCase(),
-    )
+  const code = Object.keys(codes).find(
+    (key) => key === query.toUpperCase() || codes[key]?.name === query.toLowerCase(),
+  )
 
   const entry = code === undefined ? undefined : codes[code]
   if (!code || !entry) {
@@ -97,7 +92,6 @@ const explainProblems = async (query: string | undefined, context: Context): Pro
 
   context.out.write(
     [
-      ...(successor ? [`${query.toUpperCase()} is now reported as ${successor}.`, ''] : []),
       `${palette.bold(code)}  ${palette.bold(entry.title)}`,
       '',
       `  ${highlightPlaceholders(entry.message)}`,

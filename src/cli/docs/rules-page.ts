@@ -15,6 +15,7 @@ const limitRows = [
     `${maxProxyConfigItems}`,
     'the file is not examined',
   ],
+  ['Wildcards in the name of a file or a host', `${limits.wildcards}`, 'the file is not examined'],
   ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
   ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
   [

@@ -1,10 +1,11 @@
 // Renders the terminal summary of a drill, which injects faults into machines (the victims) while
 // probes measure the outage for each class of clients.
 
+import { joinNames } from '../../base/join-names.js'
 import type { EvaluatedRun } from '../../drill/evaluate-run.js'
 import type { DomainReport, DrillReport, FaultReport } from '../../drill/report/drill-report.js'
 import { formatExplanations } from '../../drill/report/explanation.js'
-import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
+import { formatInteger, formatMs, plural } from '../../drill/report/format.js'
 import { describeDrillLoad } from '../../drill/report/load.js'
 import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
@@ -99,7 +100,7 @@ const describeDomains = (
 
   return parts
     .filter(([, names]) => names.length > 0)
-    .map(([label, names]) => `${label} ${joinWithAnd(names)}`)
+    .map(([label, names]) => `${label} ${joinNames(names)}`)
     .join('; ')
 }
 

@@ -1,4 +1,5 @@
 import { looksLikeLoopback } from '../../base/host.js'
+import { joinNames } from '../../base/join-names.js'
 import { getTiming } from '../../config/timing.js'
 import { listVictimCandidates } from '../../drill/faults/host-safety.js'
 import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
@@ -6,7 +7,7 @@ import { describeSingleServer } from '../../drill/faults/single-server.js'
 import { getMaxNodeLossMs, isNodeLoss } from '../../drill/node-loss.js'
 import { createLimits, type OutageLimits } from '../../drill/outage-limits.js'
 import { type DrillPlan, listReplicaLosses } from '../../drill/plan-drill.js'
-import { formatMs, joinWithAnd } from '../../drill/report/format.js'
+import { formatMs } from '../../drill/report/format.js'
 import { formatPredictedOutage } from '../../drill/report/prediction.js'
 import { formatSkippedFaults } from '../../drill/report/skipped-faults.js'
 import { getMaxClientWaitMs } from '../../drill/wait-for-clients.js'
@@ -161,8 +162,7 @@ export const renderDrillWarning = (
       ? `This drill injects faults on these hosts: ${machines.join(', ')}`
       : 'This drill injects no fault on any host.',
     ...listReplicaLosses(plan).map(
-      ({ machine, applications }) =>
-        `To test ${joinWithAnd(applications)}, it turns off ${machine}.`,
+      ({ machine, applications }) => `To test ${joinNames(applications)}, it turns off ${machine}.`,
     ),
     ...(unboundedFaults.length > 0
       ? [

@@ -1,8 +1,9 @@
 // Renders the section of `quorate doctor` that says what goes down if a node or a zone fails.
 
 import { groupBy } from '../../base/group-by.js'
+import { joinNames } from '../../base/join-names.js'
 import type { ImpactAssessment } from '../../doctor/impact.js'
-import { formatInteger, joinWithAnd, plural } from '../../drill/report/format.js'
+import { formatInteger, plural } from '../../drill/report/format.js'
 import type { FailureDomain } from '../../impact/report.js'
 import { controlPlaneName, type OutageGroup, type PredictedOutage } from '../../model/outage.js'
 import {
@@ -292,12 +293,12 @@ export const formatImpactVerdict = (impact: ImpactAssessment): string => {
   const isComplete = unexamined.length === 0 && unknowns.every((name) => name === controlPlaneName)
 
   const verb = isComplete ? 'goes down' : 'is known to go down'
-  const totals = joinWithAnd(countDomains(wording.domains))
+  const totals = joinNames(countDomains(wording.domains))
   const isHarmless = commonCauses.length + counts.length === 0
 
   return [
     ...commonCauses,
-    ...(counts.length > 0 ? [`Depending on what fails, ${joinWithAnd(counts)}.`] : []),
+    ...(counts.length > 0 ? [`Depending on what fails, ${joinNames(counts)}.`] : []),
     ...(isHarmless ? [`No workload ${verb} with any one of ${totals}.`] : []),
     ...(unknowns.length > 0 ? [`Unknown: ${unknowns.join(', ')}.`] : []),
     ...(unexamined.length > 0 ? ['Workloads were examined only in part.'] : []),

@@ -1,4 +1,5 @@
-import { formatMemorySize, joinWithAnd, plural } from '../../drill/report/format.js'
+import { joinNames } from '../../base/join-names.js'
+import { formatMemorySize, plural } from '../../drill/report/format.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
@@ -55,7 +56,7 @@ const renderFenceHints = ({ cluster, observed }: StatusReport): string[] => {
 }
 
 const describeMachines = (names: readonly string[]): string =>
-  names.length > maxMachineNames ? formatMachineList(names) : joinWithAnd(names)
+  names.length > maxMachineNames ? formatMachineList(names) : joinNames(names)
 
 /**
  * Summarises the old etcd data and files that quorate kept when it replaced them. A host's original
@@ -134,7 +135,7 @@ export const renderPending = ({ checks, advisoryCount }: EarlyStatus, style: Sty
     ...(checks.some(({ verdict }) => verdict === 'False') ? ['the diagnosis'] : []),
   ]
 
-  return pending.length > 0 ? [style.palette.dim(`  waiting for ${joinWithAnd(pending)}`)] : []
+  return pending.length > 0 ? [style.palette.dim(`  waiting for ${joinNames(pending)}`)] : []
 }
 
 /** Renders the lines that follow the first screen. The last one counts all checks. */

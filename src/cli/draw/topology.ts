@@ -18,8 +18,6 @@ export interface Style {
   palette: Palette
   /** Width in columns. */
   columns: number
-  /** Maximum number of machines of one kind in a zone; the others are only counted. Default 4. */
-  maxPerKind?: number
 }
 
 type MachineKind = 'balancer' | 'control-plane' | 'etcd' | 'worker'
@@ -104,18 +102,20 @@ const describeHiddenMachines = (
 
 const levelsByUrgency: readonly Level[] = ['bad', 'unknown', 'warn', 'good', 'plain']
 
+/** The machines of one kind that a zone shows. The others are only counted. */
+const maxPerKind = 4
+
 /** Prefers the machines that need attention, and keeps the order of the cluster file. */
 const selectVisibleMachines = (
   machines: readonly MachineSpec[],
   marks: Marks,
-  limit: number,
 ): readonly MachineSpec[] => {
   // Never hide just one machine: show it instead of "and 1 more".
-  if (machines.length <= limit + 1) return machines
+  if (machines.length <= maxPerKind + 1) return machines
 
   const rank = ({ name }: MachineSpec): number =>
     levelsByUrgency.indexOf(marks.machines.get(name)?.level ?? 'unknown')
-  const selection = machines.toSorted((a, b) => rank(a) - rank(b)).slice(0, limit)
+  const selection = machines.toSorted((a, b) => rank(a) - rank(b)).slice(0, maxPerKind)
 
   return machines.filter((machine) => selection.includes(machine))
 }
@@ -133,11 +133,10 @@ const buildBox = (
   width: number,
   style: Style,
 ): Box => {
-  const limit = style.maxPerKind ?? 4
   const cells = new Map<MachineKind, string[][]>()
   for (const kind of kinds) {
     const machinesOfKind = machines.filter((machine) => getKind(machine) === kind)
-    const visibleMachines = selectVisibleMachines(machinesOfKind, marks, limit)
+    const visibleMachines = selectVisibleMachines(machinesOfKind, marks)
     const kindCells = visibleMachines.map((machine) =>
       renderCell(
         machine,

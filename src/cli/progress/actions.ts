@@ -1,6 +1,8 @@
 // What the progress views say about each step. The title of a step states its result, for plans and
 // events. Progress says what is happening instead, and afterwards what has happened.
 
+import { stepTitles } from '../../model/step-titles.js'
+
 export interface Action {
   /** Follows the name of the machine: "evicting pods". */
   ongoing: string
@@ -50,7 +52,7 @@ export const actionsByStage = {
     'bundle/kubernetes': ({ title }) => act('fetching', 'fetched', title),
     'bundle/packages': act('downloading', 'downloaded', 'Debian packages for the load balancers'),
     'bundle/programs': ({ title }) =>
-      title === 'binaries from Go modules'
+      title === stepTitles.compiledBinaries
         ? act('compiling', 'compiled', 'binaries')
         : act('downloading', 'downloaded', title),
     'bundle/releases': ({ title }) => act('downloading', 'downloaded', title),
@@ -79,7 +81,7 @@ export const actionsByStage = {
   },
   images: {
     'images/load': ({ title }) =>
-      title === 'images are removed' ? remove('images') : act('loading', 'loaded', 'images'),
+      title === stepTitles.removedImages ? remove('images') : act('loading', 'loaded', 'images'),
   },
   balancer: {
     'balancer/peers': act('announcing', 'announced', 'the new load balancers to the running ones'),

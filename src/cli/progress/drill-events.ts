@@ -1,5 +1,5 @@
+import { joinNames } from '../../base/join-names.js'
 import { nameRequests } from '../../drill/report/client-names.js'
-import { joinWithAnd } from '../../drill/report/format.js'
 import type { Event } from '../../model/event.js'
 import { renderVerdictLabel, renderVerdictSign } from '../draw/fault-verdict.js'
 import { formatElapsed } from '../duration.js'
@@ -53,7 +53,7 @@ const describeOtherOutages = ({ others = [] }: FaultDone): string => {
     .map(({ probe, spanMs }) => `${nameRequests(probe).many} for ${formatElapsed(spanMs)}`)
   if (others.length > listed.length) listed.push(`${others.length - listed.length} more`)
 
-  return `other clients failed: ${joinWithAnd(listed)}`
+  return `other clients failed: ${joinNames(listed)}`
 }
 
 /**

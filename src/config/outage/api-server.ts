@@ -1,5 +1,5 @@
 // Formulas for how long clients are affected when an API server fails. Each returns an
-// `OutageSpan`: the shortest and longest expected outage, and its cause. ../budget.ts combines
+// `OutageSpan`: the shortest and longest expected outage, and its cause. predict.ts combines
 // them.
 
 import type { Cluster, HostedControlPlane } from '../../model/cluster.js'

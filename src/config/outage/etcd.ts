@@ -28,15 +28,6 @@ export const etcdHandOverMs = (timing: Timing): OutageSpan =>
   span(0, 2 * timing.etcd.heartbeatMs, 'the etcd leadership is transferred')
 
 /**
- * A client of an etcd member that stopped responding without closing its connections: the API
- * server sends a keep-alive after 30 s without data and waits 10 s for the response
- * (k8s.io/apiserver, storage/factory: keepaliveTime, keepaliveTimeout; neither is a flag). Applies
- * only if API servers use members on other machines, and quorate does not check these.
- */
-export const etcdClientMs = (): OutageSpan =>
-  span(0, 40_000, 'keep-alive of 30 + 10 s from API server to etcd')
-
-/**
  * Whether each control plane checks the separate members that its API server uses
  * (render/etcd-checks.ts).
  */

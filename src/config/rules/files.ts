@@ -3,6 +3,7 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
 import { parseIniSection } from '../../base/ini.js'
+import { readTextFileSync } from '../../base/text.js'
 import { findBucketSettings } from '../backup.js'
 import type { FieldPath, Finding } from '../finding.js'
 import { errorAt, formatConfigPath, warningAt } from '../finding.js'
@@ -104,7 +105,7 @@ const validateCredentialsFile = (path: string): string | undefined => {
   if (statSync(path).mode & 0o077) return 'other users can read it; run chmod 600'
 
   const { aws_access_key_id: id, aws_secret_access_key: secret } = parseIniSection(
-    readFileSync(path, 'utf8'),
+    readTextFileSync(path),
     'default',
   )
 
@@ -134,7 +135,7 @@ export const validateManifestFile = (field: FieldPath, path: string): Finding[] 
   }
   if (explainUnreadableFile(path)) return validateFile(field, path)
 
-  return readFileSync(path, 'utf8').trim() === ''
+  return readTextFileSync(path).trim() === ''
     ? reportWrongType('an empty file', 'fill this one, or remove the entry')
     : []
 }

@@ -1,10 +1,11 @@
 // Cluster file rules for node labels and taints: Kubernetes syntax, and reserved keys.
 
+import { joinNames } from '../../base/join-names.js'
 import { type MachineSpec, nodes, workers } from '../../model/cluster.js'
 import { listBlockingTaints, listDeclaredTaints, taintEffects } from '../../model/node.js'
 import { errorAt, type FieldPath, type Finding } from '../finding.js'
 import { reportBadValue, reportNoEffect, reportOwnedSetting } from './components.js'
-import { joinNames, machinePath, type Rule } from './rule.js'
+import { machinePath, type Rule } from './rule.js'
 
 const namePattern = /^[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/
 const nameSyntax = 'at most 63 letters, digits, -, _ and ., with a letter or digit at both ends'

@@ -1,5 +1,6 @@
 // Cluster file rules for the number and placement of control planes and etcd members.
 
+import { joinNames } from '../../base/join-names.js'
 import {
   controlPlanes,
   etcdMachines,
@@ -8,7 +9,7 @@ import {
   quorumSize,
 } from '../../model/cluster.js'
 import { errorAt, type Finding, warningAt } from '../finding.js'
-import { joinNames, machinePath, type Rule } from './rule.js'
+import { machinePath, type Rule } from './rule.js'
 
 const maxRecommendedMembers = 7
 

@@ -1,3 +1,4 @@
+import { joinNames } from '../../base/join-names.js'
 import { isHardened } from '../../features/hardening/model.js'
 import { versionedComponents } from '../../model/settings/component-versions.js'
 import { listPinnedVersions, toMinorVersion } from '../component-versions.js'
@@ -10,7 +11,7 @@ import {
   parseVersion,
   supportedVersions,
 } from '../versions.js'
-import { joinNames, type Rule } from './rule.js'
+import type { Rule } from './rule.js'
 
 /**
  * Values for the message unknown-kubernetes-version. The hint keeps the minor version if it is

@@ -1,5 +1,6 @@
 // Warns of machine placements in which the loss of one zone (failure domain) causes an outage.
 
+import { joinNames } from '../../base/join-names.js'
 import {
   balancers,
   type Cluster,
@@ -13,7 +14,7 @@ import {
 import type { ProblemNameWith } from '../../model/problem-data.js'
 import { getVipManager } from '../../virtual-ip/managers.js'
 import { type Finding, warningAt } from '../finding.js'
-import { joinNames, machinePath, type Rule } from './rule.js'
+import { machinePath, type Rule } from './rule.js'
 
 const listZones = (machines: readonly MachineSpec[]): string[] => [
   ...new Set(machines.flatMap((machine) => (machine.zone ? [machine.zone] : []))),

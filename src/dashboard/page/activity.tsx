@@ -2,7 +2,8 @@
 // drill: its progress, its effect on clients, and its log.
 
 import type { VNode } from 'preact'
-import { formatInteger, formatMs, joinWithAnd, plural } from '../../drill/report/format.js'
+import { joinNames } from '../../base/join-names.js'
+import { formatInteger, formatMs, plural } from '../../drill/report/format.js'
 import { faultVerdictLabels, getFaultMark } from '../../drill/report/html/marks.js'
 import type { ClientStats } from '../../model/event.js'
 import type { Activity } from '../../model/view.js'
@@ -74,7 +75,7 @@ const CurrentSteps = ({ activity: { fault, running } }: { activity: Activity }):
           <b>{fault.title}</b>
           <span class="small">
             {[
-              joinWithAnd(fault.victims),
+              joinNames(fault.victims),
               fault.phase,
               fault.predictedMs && `predicted ${formatMs(fault.predictedMs)}`,
             ]

@@ -2,7 +2,8 @@
 // API servers or etcd members). Its `survives` is the number of further failures that it tolerates,
 // and is negative if the layer is down.
 
-import { joinWithAnd, plural } from '../../drill/report/format.js'
+import { joinNames } from '../../base/join-names.js'
+import { plural } from '../../drill/report/format.js'
 import type { Mark } from '../../drill/report/html/marks.js'
 import type { Role } from '../../model/cluster.js'
 import type { LayerName, Snapshot, WatchedCheck, WatchedLayer } from '../../model/snapshot.js'
@@ -38,7 +39,7 @@ export const listUnpassedChecks = ({ checks }: Snapshot): WatchedCheck[] =>
     .sort((a, b) => getSortRank(a) - getSortRank(b))
 
 const describeLayers = (layers: readonly WatchedLayer[]): string =>
-  joinWithAnd(
+  joinNames(
     layers.map(
       ({ layer, serving, total }) => `${serving} of ${plural(total, layerLabels[layer].singular)}`,
     ),
@@ -83,7 +84,7 @@ const findFailure = (
   if (virtualIp && virtualIp.holders.length > 1 && !isStale(virtualIp, clock)) {
     return {
       headline: 'Several machines have the virtual IP',
-      reason: `${joinWithAnd(virtualIp.holders)} have ${virtualIp.address}, so connections can be reset.`,
+      reason: `${joinNames(virtualIp.holders)} have ${virtualIp.address}, so connections can be reset.`,
     }
   }
 

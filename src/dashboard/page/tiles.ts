@@ -2,7 +2,7 @@
 // status label in it, such as "etcd leader". A chip's tone selects its colour: `lead` marks a
 // leader or the virtual IP holder, `plain` a stale value, and `open` an unknown state.
 
-import { joinWithAnd } from '../../drill/report/format.js'
+import { joinNames } from '../../base/join-names.js'
 import type { Drawing } from '../../drill/report/html/map.js'
 import type { Chip, Tile } from '../../drill/report/html/map-tile.js'
 import type { Freshness, Snapshot, WatchedMachine } from '../../model/snapshot.js'
@@ -180,7 +180,7 @@ const buildEndpointBox = (
 
   const { holders, silent: unreachableBalancers, movedAtMs } = virtualIp
   const noHolder = unreachableBalancers.length > 0 ? 'no responding machine' : 'no machine'
-  const location = `virtual IP on ${joinWithAnd(holders) || noHolder}`
+  const location = `virtual IP on ${joinNames(holders) || noHolder}`
   if (isStale(virtualIp, clock)) return { text, caption: `stale: ${location}`, mark: 'open' }
   if (isDown) return { text, caption: `not ready; ${location}`, mark: 'bad' }
   if (holders.length !== 1) return { text, caption: location, mark: 'bad' }

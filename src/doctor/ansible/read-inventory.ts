@@ -95,7 +95,7 @@ export const mayBeInventory = ({ path, text }: SourceFile): boolean =>
     path,
   ) &&
   (/invent|hosts|\.ini$|(^|\/)(prod\w*|staging)$/i.test(path) || /\bansible_\w*host/.test(text)) &&
-  /^(\uFEFF?\[[\w.-]+\]|[ \t]+(hosts|children):)/m.test(text)
+  /^(\[[\w.-]+\]|[ \t]+(hosts|children):)/m.test(text)
 
 /** Other files, such as Ingresses and the settings of any program, can look like inventories. */
 const isSurelyInventory = ({ path, text }: SourceFile): boolean =>

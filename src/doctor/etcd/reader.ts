@@ -39,11 +39,11 @@ export interface MemberConfig extends Invocation {
 const mainSettings = '(listen-(client|peer)-urls|initial-cluster|advertise-client-urls)'
 
 const variablePattern = new RegExp(
-  `^[ \\t\\uFEFF]*(export )?ETCD_${mainSettings.replaceAll('-', '_')} *=`,
+  `^[ \\t]*(export )?ETCD_${mainSettings.replaceAll('-', '_')} *=`,
   'im',
 )
 
-const yamlPattern = new RegExp(`^(\\uFEFF?${mainSettings}|[ \\t{]*"${mainSettings}") *:`, 'm')
+const yamlPattern = new RegExp(`^(${mainSettings}|[ \\t{]*"${mainSettings}") *:`, 'm')
 
 const isUnit = (file: SourceFile): boolean =>
   /\betcd\b/.test(file.text) && systemdReader.recognises(file)

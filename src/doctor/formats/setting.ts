@@ -39,9 +39,9 @@ export const parseGoBoolean = (value: string | undefined): boolean | undefined =
   return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
 }
 
-/** The lines without a byte order mark and carriage returns. */
+/** The lines without carriage returns. */
 export const getSourceLines = memoizeWeakly((file: SourceFile): readonly string[] =>
-  file.text.replace(/^\uFEFF/, '').split(/\r?\n/),
+  file.text.split(/\r?\n/),
 )
 
 /** Scripts and documentation may embed a configuration, but are not one themselves. */

@@ -292,4 +292,4 @@ export const readYaml = (file: SourceFile, siblings: Siblings): YamlFile | undef
 
 /** Whether a document of the file, in YAML or JSON, can have one of these kinds. */
 export const mentionsKind = ({ text }: SourceFile, kinds: string): boolean =>
-  new RegExp(`(^\\uFEFF?kind *: *["']?|"kind" *: *")(${kinds})\\b`, 'm').test(text)
+  new RegExp(`(^kind *: *["']?|"kind" *: *")(${kinds})\\b`, 'm').test(text)

@@ -55,7 +55,7 @@ class Parser {
   read(file: SourceFile): void {
     const texts = file.text.split('\n').map(replaceInlineStatements)
     const toPosition = (line: number) => ({ file: file.path, line })
-    if (file.text.startsWith('\uFEFF')) {
+    if (file.hasByteOrderMark) {
       this.addError(
         { at: toPosition(1) },
         'The file starts with a byte order mark',
@@ -68,7 +68,7 @@ class Parser {
       if (!/^\s*(#|$)/.test(text)) {
         this.readLine(text, {
           at: toPosition(index + 1),
-          ...splitWords(text.replace(/^\uFEFF/, ''), this.environment),
+          ...splitWords(text, this.environment),
         })
       }
     }
@@ -296,11 +296,10 @@ const directivePattern =
 
 /** Requires a section at the start, to exclude documents and scripts that quote a configuration. */
 const recognises = ({ path, text }: SourceFile): boolean => {
-  const content = text.replace(/^\uFEFF/, '')
-  if (!headerPattern.test(content) || !directivePattern.test(content)) return false
+  if (!headerPattern.test(text) || !directivePattern.test(text)) return false
 
   const firstLine =
-    content
+    text
       .split('\n')
       .find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !classifyTemplateStatement(line)) ?? ''
   const keyword = firstLine.trim().split(/\s/, 1)[0] ?? ''

@@ -158,7 +158,7 @@ const wrapStatements = (node: Node): Node => {
 
 /** Parses a template file, or else a string of a YAML file. Throws if it cannot. */
 export const parseTemplate = (source: string, isFile: boolean): Node => {
-  const text = source.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n')
+  const text = source.replaceAll('\r\n', '\n')
 
   // The library removes one final newline.
   return wrapStatements(parse(adaptTokens(tokenize(`${adaptSource(text, isFile)}\n`))))

@@ -144,7 +144,7 @@ export const keepalivedReader: Reader<ParsedKeepalivedConfig[]> = {
     // Exclude scripts, playbooks and manuals, which may quote whole configurations.
     !/\.(sh|bash|ya?ml|md|rst|py|rb|go|json|html|tf|adoc|c|js|ts|java|pp|log)$/.test(path) &&
     !text.startsWith('#!/') &&
-    (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
+    (/^[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
       posix.basename(path) === 'keepalived.conf'),
   parse: (file, siblings) => {
     const hasMain = siblings.files.some(

@@ -48,7 +48,7 @@ class Parser {
       this.refusal ??= { at: { file: file.path, line }, message, correction: `# ${correction}` }
     }
 
-    if (file.text.startsWith('\uFEFF')) {
+    if (file.hasByteOrderMark) {
       recordError(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
     }
 

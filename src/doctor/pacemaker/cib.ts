@@ -145,7 +145,7 @@ export const cibReader: Reader<Cib> = {
     }
 
     try {
-      const [root] = parseTags(file.text.replace(/^\uFEFF/, ''))
+      const [root] = parseTags(file.text)
       const configuration =
         root?.name === 'configuration' ? root : root && selectTags(root, 'configuration')[0]
       if (!configuration) {

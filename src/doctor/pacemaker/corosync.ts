@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import type { Reader } from '../analyzer.js'
+import { byteOrderMark } from '../byte-order-marks.js'
 
 export interface LocatedValue {
   text: string
@@ -99,13 +100,13 @@ export const parseCorosync = (text: string): ParsedCorosyncConfig => {
 export const corosyncReader: Reader<ParsedCorosyncConfig> = {
   name: 'corosync',
   recognises: ({ path, text }) =>
-    posix.basename(path) === 'corosync.conf' || /^[ \t\uFEFF]*totem[ \t]*\{/m.test(text),
+    posix.basename(path) === 'corosync.conf' || /^[ \t]*totem[ \t]*\{/m.test(text),
   parse: (file, siblings) => {
     if (/\{[{%]|<%|\$\{/.test(file.text.replace(/^[ \t]*#.*/gm, ''))) {
       return void siblings.skip(file, undefined, 'it is a template')
     }
 
-    const config = parseCorosync(file.text)
+    const config = parseCorosync(file.hasByteOrderMark ? byteOrderMark + file.text : file.text)
     if (config.members.length !== 1 || config.members[0]?.address !== '127.0.0.1') return config
 
     return void siblings.skip(

@@ -30,8 +30,7 @@ export const contradicts = (a: CorrectionStep, b: CorrectionStep): boolean =>
  * indentation of the text. Equal steps count once.
  */
 export const applyCorrectionSteps = (text: string, steps: readonly CorrectionStep[]): string => {
-  const byteOrderMark = text.startsWith('\uFEFF') ? '\uFEFF' : ''
-  const lines = text.slice(byteOrderMark.length).split(/(?<=\n)/)
+  const lines = text.split(/(?<=\n)/)
   const stepsByLine = groupBy(
     [...new Map(steps.map((step) => [JSON.stringify(step), step])).values()],
     ({ at }) => at.line,
@@ -84,5 +83,5 @@ export const applyCorrectionSteps = (text: string, steps: readonly CorrectionSte
     return lineSteps ? editLine(line, index, lineSteps) : line
   })
 
-  return byteOrderMark + patchedLines.join('')
+  return patchedLines.join('')
 }

@@ -5,6 +5,7 @@ import { dirname, relative, resolve } from 'node:path'
 import { structuredPatch } from 'diff'
 import { escapeUnprintable } from '../../base/printable.js'
 import type { SourceFile } from '../analyzer.js'
+import { byteOrderMark } from '../byte-order-marks.js'
 import { type CorrectionStep, parseCorrection } from '../correction.js'
 import type { Analysis, EvaluatedMistake } from '../diagnose.js'
 import type { Finding } from '../finding.js'
@@ -26,6 +27,8 @@ export interface Patch {
 
 /** A file on the disk with the steps for it. */
 interface PatchTarget {
+  /** The byte order mark, if the file has one. */
+  mark: string
   text: string
   lines: readonly string[]
   steps: CorrectionStep[]
@@ -79,8 +82,9 @@ const quoteFileName = (name: string): string => {
   return `"${bytes.replace(/[^ -~]|["\\]/g, toOctal)}"`
 }
 
-const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
-  const { hunks } = structuredPatch('', '', text, applyCorrectionSteps(text, steps), '', '', {
+const renderDiff = (name: string, { mark, text, steps }: PatchTarget): string[] => {
+  const corrected = applyCorrectionSteps(text, steps)
+  const { hunks } = structuredPatch('', '', mark + text, mark + corrected, '', '', {
     context: contextLines,
   })
   const lines = hunks.flatMap((hunk) => [
@@ -98,7 +102,7 @@ const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
  * is included completely or not at all.
  */
 export const buildCorrectionPatch = (
-  { mistakes, hide: redaction }: Analysis,
+  { mistakes, hide: redaction, markedPaths }: Analysis,
   cwd: string,
 ): Patch => {
   const targets = new Map<string, PatchTarget>()
@@ -108,7 +112,8 @@ export const buildCorrectionPatch = (
     // Use the real path, because `patch` does not follow links. A pipe has none, so it is skipped.
     const realPath = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
     if (realPath && !targets.has(realPath)) {
-      targets.set(realPath, { text, lines: getSourceLines({ path, text }), steps: [] })
+      const mark = markedPaths.includes(path) ? byteOrderMark : ''
+      targets.set(realPath, { mark, text, lines: getSourceLines({ path, text }), steps: [] })
     }
 
     return realPath ? targets.get(realPath) : undefined

@@ -205,7 +205,7 @@ const dropInDirectory = /\.service\.d\/[^/]+\.conf$/
 export const systemdReader: Reader<Unit> = {
   name: 'systemd',
   recognises: (file) =>
-    /^[ \t\uFEFF]*\[Service\]/m.test(file.text) &&
+    /^[ \t]*\[Service\]/m.test(file.text) &&
     !isScriptOrDocument(file) &&
     (file.path.endsWith('.service') ||
       /^\s*\[\w+\]/.test(getSourceLines(file).find((line) => !/^\s*([#;]|$)/.test(line)) ?? '')),

@@ -1,7 +1,7 @@
 // Lets the code of a drain read from the shared view as it would from an API server.
 
 import { isInPass } from '../../base/pass.js'
-import type { CallOptions } from '../../client/http.js'
+import type { CallOptions } from '../../client/http-message.js'
 import type { KubernetesList, KubernetesObject, ListOptions } from '../../client/kubernetes.js'
 import type { Pod } from '../../client/kubernetes-pod.js'
 import { type ApiAccess, type NodeClient, queryApiServer } from '../access.js'

@@ -2,10 +2,9 @@
 // into, the holder is the balancer that has the virtual IP, and a probe is a kind of request that
 // the drill sends continuously to measure outages.
 
-import type { KernelVersion } from '../../base/kernel.js'
+import type { FailureKind } from '../../config/outage/predict.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Condition } from '../../model/condition.js'
-import type { VipManagerFailure } from '../../virtual-ip/outages.js'
 import type { ProbeClass } from '../probes/samples.js'
 import type { Domain, FaultCategory } from '../report/drill-report.js'
 
@@ -87,39 +86,14 @@ export type Mechanism =
 
 /** Name of a prediction in predict.ts. */
 export type PredictionKey =
+  | FailureKind
   | 'nothing'
-  | 'api-server-killed'
-  | 'api-server-stopped'
-  | 'api-server-frozen'
-  | 'api-server-without-store'
-  | 'proxy-killed'
-  | 'proxy-frozen'
-  | 'proxy-stopped'
-  | VipManagerFailure
-  | 'etcd-leader-lost'
-  | 'etcd-leader-stuck'
-  | 'etcd-leader-stopped'
-  | 'etcd-leader-moved'
-  | 'etcd-follower-lost'
-  | 'holder-lost'
-  | 'holder-deaf'
-  | 'holder-cut-off'
   | 'servers-cut'
-  | 'holder-stopped'
-  | 'address-claimed'
-  | 'control-plane-lost'
-  | 'control-plane-stopped'
-  | 'carrier-lost'
   | 'worker-lost'
-  | 'zone-lost'
-  | 'pods-entry'
-  | 'dns-pod-lost'
   | 'cold-start'
   | 'pods-without-api'
   | 'dns-without-api'
   | 'overload'
-  | 'leases'
-  | 'controllers'
   | 'probe-path-cut'
   | 'unbounded'
 
@@ -225,7 +199,7 @@ export interface FaultSpec {
    * The minimum kernel version for injecting the fault into this cluster. Absent or undefined if
    * every supported kernel will do.
    */
-  minKernel?: (cluster: Cluster) => KernelVersion | undefined
+  minKernel?: (cluster: Cluster) => string | undefined
   /** The fault is left out of the drill if the cluster does not meet this condition. */
   requires: Condition
   /** Further conditions, which every cluster that quorate manages meets. */

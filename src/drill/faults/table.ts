@@ -1,4 +1,4 @@
-import { isOlderKernel } from '../../base/kernel.js'
+import { isOlderVersion } from '../../base/version.js'
 import type { Cluster } from '../../model/cluster.js'
 import { findUnmetReason } from '../../model/condition.js'
 import { type Problem, problem } from '../../model/problem.js'
@@ -80,12 +80,12 @@ const describeOutdatedKernel = (
   if (!minimum) return undefined
 
   const outdatedEntry = Object.entries(kernels).find(([, release]) =>
-    isOlderKernel(release, minimum),
+    isOlderVersion(release, minimum),
   )
   if (!outdatedEntry) return undefined
 
   const [machine, release] = outdatedEntry
-  return `it needs Linux ${minimum.join('.')} on all machines, and ${machine} has ${release}`
+  return `it needs Linux ${minimum} on all machines, and ${machine} has ${release}`
 }
 
 /**

@@ -1,3 +1,6 @@
+import { formatProblemMessage } from '../../model/codes.js'
+import { useProblemMessages } from '../../model/problem.js'
+
 export { eventInWords, operationInWords } from './describe.js'
 export {
   type EvaluateOptions as JudgeOptions,
@@ -30,3 +33,5 @@ export type {
   Witness,
 } from './types.js'
 export { propertyIds } from './types.js'
+
+useProblemMessages(formatProblemMessage)

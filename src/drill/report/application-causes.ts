@@ -1,8 +1,8 @@
 // Explains why an application given with `--probe` failed, or could fail, from the placement,
 // volumes and readiness probes of its pods. Each cause has its message in `says`.
 
+import { joinNames } from '../../base/join-names.js'
 import type { ApplicationFacts, Cause, Replica } from './application-report.js'
-import { joinWithAnd } from './format.js'
 
 const listDistinct = (values: readonly (string | undefined)[]): string[] => [
   ...new Set(values.filter((value) => value !== undefined)),
@@ -139,7 +139,7 @@ export const findOutageCauses = (facts: ApplicationFacts, victims: readonly stri
     return [{ kind: 'unknown', says: message }, ...findReadinessCauses(replicas)]
   }
 
-  const lostMachines = joinWithAnd(listDistinct(lostReplicas.map(({ machine }) => machine)))
+  const lostMachines = joinNames(listDistinct(lostReplicas.map(({ machine }) => machine)))
   const replicaLoss: Cause = {
     kind: 'replica-lost',
     says: `${lostReplicas.length} of ${replicas.length} replicas ran on ${lostMachines}, and a Service uses the pods of an unreachable node until the node is not ready`,

@@ -2,6 +2,7 @@
 // `must-hold` control is a run without a fault: an application that fails there cannot be
 // evaluated.
 
+import { joinNames } from '../../base/join-names.js'
 import {
   dependsOnMachines,
   findFailoverCauses,
@@ -21,7 +22,7 @@ import type {
   Cause,
 } from './application-report.js'
 import type { FaultReport, ProbeResult } from './drill-report.js'
-import { formatInteger, formatMs, joinWithAnd, plural } from './format.js'
+import { formatInteger, formatMs, plural } from './format.js'
 import { checkSampleCount, recoveredBeforeRevert } from './verdict.js'
 
 type Fault = Pick<
@@ -51,7 +52,7 @@ const evaluateOutage = (
     return { verdict: 'fail', says: `${outage}, until the fault was reverted` }
   }
   if (dependsOnMachines(facts, rebootedMachines)) {
-    return { verdict: 'fail', says: `${outage}, until ${joinWithAnd(rebootedMachines)} returned` }
+    return { verdict: 'fail', says: `${outage}, until ${joinNames(rebootedMachines)} returned` }
   }
 
   return {
@@ -167,7 +168,7 @@ const evaluateAcrossFaults = (
     const ids = faultResults
       .filter(({ result }) => result.verdict === verdict)
       .map(({ fault }) => fault.id)
-    return joinWithAnd([...new Set(ids)])
+    return joinNames([...new Set(ids)])
   }
 
   const failedIds = formatFaultIds('fail')

@@ -5,7 +5,6 @@ import type { PropertyVerdict } from '../history/types.js'
 import type { ApplicationReport, ApplicationResult } from './application-report.js'
 import type { Comparison } from './comparison.js'
 import type { Explanation } from './explanation.js'
-import type { FixedTiming } from './fixed-timing.js'
 import type { Score } from './score.js'
 import type { VirtualIpResult } from './virtual-ip.js'
 
@@ -18,7 +17,7 @@ export interface DrillReport {
   /** Version of quorate that ran the drill. */
   quorate: string
   cluster: ClusterSummary
-  timing: Timing & FixedTiming
+  timing: Timing
   computer: ComputerFacts
   /** Absent in records from older releases, which always sent the same load. */
   load?: Load
@@ -119,8 +118,8 @@ export interface FaultReport {
    */
   apiExpected?: 'lost' | 'unreachable' | 'slow'
   measured: ProbeResult[]
-  /** The limit of each client that ran. Absent in records of earlier releases. */
-  limits?: Record<string, ClientLimit>
+  /** The limit of each client that ran. */
+  limits: Record<string, ClientLimit>
   /**
    * The findings of `quorate doctor` that explain the outage. Absent without an outage, or without
    * such a finding.

@@ -1,6 +1,6 @@
+import { joinNames } from '../../base/join-names.js'
 import type { ObservedFinding } from '../../model/observation.js'
 import type { FaultReport } from './drill-report.js'
-import { joinWithAnd } from './format.js'
 
 /** A finding of `quorate doctor` that explains an outage. */
 export type Explanation = Omit<ObservedFinding, 'faults' | 'outageMs'>
@@ -17,7 +17,7 @@ export const formatExplanations = ({
     .map(({ rule, message }) => {
       const findings = explainedBy.filter((finding) => finding.rule === rule)
       const locations = [...new Set(findings.map(formatLocation).filter(Boolean))]
-      const suffix = locations.length > 0 ? ` (${joinWithAnd(locations)})` : ''
+      const suffix = locations.length > 0 ? ` (${joinNames(locations)})` : ''
 
       return `${rule}${suffix}: ${message} See: quorate explain ${rule}`
     })

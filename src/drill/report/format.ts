@@ -25,12 +25,6 @@ export const formatInteger = (value: number): string =>
 export const plural = (value: number, singular: string, pluralForm = `${singular}s`): string =>
   `${formatInteger(value)} ${value === 1 ? singular : pluralForm}`
 
-/** Joins names as in a sentence: "a, b and c". */
-export const joinWithAnd = (names: readonly string[]): string =>
-  names.length < 2
-    ? (names[0] ?? '')
-    : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`
-
 export const formatMemorySize = (value: number): string =>
   value >= 2 ** 30 ? `${(value / 2 ** 30).toFixed(1)} GiB` : `${Math.round(value / 2 ** 20)} MiB`
 

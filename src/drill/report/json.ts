@@ -38,5 +38,6 @@ export const parseReport = (text: string, file: string): DrillReport => {
     throw problemError('record-damaged', { file, line: 1, reason: 'it lists no faults' })
   }
 
-  return value as DrillReport
+  // Up to 0.3.0, clients had no limits of their own.
+  return { ...(value as DrillReport), faults: faults.map((fault) => ({ limits: {}, ...fault })) }
 }

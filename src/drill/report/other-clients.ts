@@ -8,7 +8,7 @@ export const listLongerOutages = (fault: FaultReport): ProbeResult[] => {
   const minMs = (getPrimaryProbe(fault)?.spanMs ?? 0) + minDifferenceMs
 
   return fault.measured
-    .filter(({ probe }) => fault.limits?.[probe] !== undefined)
+    .filter(({ probe }) => fault.limits[probe] !== undefined)
     .filter(({ spanMs, uncertaintyMs }) => spanMs >= minMs && spanMs > uncertaintyMs)
     .toSorted((a, b) => b.spanMs - a.spanMs)
 }

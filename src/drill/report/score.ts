@@ -2,9 +2,9 @@
 // weighted finding. Failure domains whose loss was not shown to be survivable cap the score.
 // Controls are the runs that test the drill itself, with no fault or with a deliberate outage.
 
+import { joinNames } from '../../base/join-names.js'
 import type { CheckResult } from '../../model/check.js'
 import type { DomainReport, FaultReport } from './drill-report.js'
-import { joinWithAnd } from './format.js'
 
 /**
  * Types of evidence, weakest first: written in the file, calculated from it, observed on the live
@@ -102,7 +102,7 @@ const formatDomains = (domains: readonly DomainReport[]): string => {
   const names = domains.map((domain) => `${domain.kind} ${domain.domain}`)
   return names.length > 4
     ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`
-    : joinWithAnd(names)
+    : joinNames(names)
 }
 
 /**

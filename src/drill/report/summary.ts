@@ -1,8 +1,9 @@
+import { joinNames } from '../../base/join-names.js'
 import type { ApplicationReport } from './application-report.js'
 import { describeWorstOutage } from './application-verdict.js'
 import { nameRequests } from './client-names.js'
 import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './drill-report.js'
-import { formatInteger, formatMs, joinWithAnd, plural, toMidSentence } from './format.js'
+import { formatInteger, formatMs, plural, toMidSentence } from './format.js'
 import { evaluateControls, getPrimaryProbe } from './verdict.js'
 
 /** `open` means inconclusive, here and in the counts of `Summary`. */
@@ -46,8 +47,8 @@ const formatDomain = ({ kind, domain }: DomainReport): string =>
 
 const abbreviateList = (names: readonly string[]): string =>
   names.length > 4
-    ? joinWithAnd([...names.slice(0, 3), `${names.length - 3} more`])
-    : joinWithAnd(names)
+    ? joinNames([...names.slice(0, 3), `${names.length - 3} more`])
+    : joinNames(names)
 
 interface Conclusion {
   tone: Tone

@@ -1,7 +1,7 @@
 // Reads and edits Helm releases directly in the Secrets where Helm stores them.
 
 import { gunzipSync, gzipSync } from 'node:zlib'
-import type { CallOptions } from '../../client/http.js'
+import type { CallOptions } from '../../client/http-message.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import type { Secret } from '../../client/kubernetes-config.js'
 

@@ -1,6 +1,6 @@
 // Finds add-on objects that are missing or not ready, and explains why. Changes nothing.
 
-import type { CallOptions } from '../../client/http.js'
+import type { CallOptions } from '../../client/http-message.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
 import type { Controller } from '../../client/kubernetes-controller.js'
 import type { KubernetesEvent } from '../../client/kubernetes-event.js'

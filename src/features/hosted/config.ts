@@ -2,11 +2,12 @@
 // pods in another cluster (`host`).
 
 import { isInPool, subnetsOverlapIfValid } from '../../base/ipv4.js'
+import { joinNames } from '../../base/join-names.js'
 import { defaults } from '../../config/defaults.js'
 import { errorAt, type FieldPath, type Finding, warningAt } from '../../config/finding.js'
 import { validateTogether } from '../../config/neighbours.js'
 import { parsePortRange } from '../../config/port-range.js'
-import { joinNames, machinePath, type Rule } from '../../config/rules/rule.js'
+import { machinePath, type Rule } from '../../config/rules/rule.js'
 import {
   type Cluster,
   controlPlanes,

@@ -1,5 +1,6 @@
+import { joinNames } from '../../base/join-names.js'
 import { reportBadValue } from '../../config/rules/components.js'
-import { joinNames, type Rule } from '../../config/rules/rule.js'
+import type { Rule } from '../../config/rules/rule.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { getKubeProxyMode, proxyModes } from './model.js'

@@ -1,10 +1,7 @@
 import { nodes } from '../../model/cluster.js'
 import { all, phase, type Stage } from '../../plan/phases.js'
 
-/**
- * Cleans up after a change of the kube-proxy mode. The phase is not only for takeovers, but keeps
- * its id for compatibility with the output of earlier releases.
- */
+/** Cleans up after a change of the kube-proxy mode, with or without a takeover. */
 export const proxyModeStage: Stage = {
   id: 'proxy-mode',
   title: 'Mode of kube-proxy',

@@ -1,6 +1,7 @@
 // Applies the cluster file's `keep` settings to the rendered configuration. They list what stays
 // unchanged in a cluster that was adopted from kubeadm.
 
+import { isNewerVersion } from '../../base/version.js'
 import { getComponentImage } from '../../bundle/pins.js'
 import { getComponentVersions } from '../../config/component-versions.js'
 import { limitsBackOff } from '../../config/kubelet-versions.js'
@@ -52,8 +53,6 @@ export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boole
     listApiEndpoints(cluster).some(({ port }) => port === apiServerPort)
   )
 
-const { compare } = new Intl.Collator('en', { numeric: true })
-
 /**
  * The image of etcd's static pods. A member is never downgraded, so a kept image
  * is used until quorate has a newer one.
@@ -66,5 +65,5 @@ export const selectEtcdImage = (
   const reference = cluster.keep?.etcdImage ?? ''
   const [, tag = '', version = ''] = /:(v?(\d+\.\d+\.\d+)[\w.-]*)$/.exec(reference) ?? []
 
-  return compare(version, bundledImage.version) > 0 ? { reference, tag, version } : bundledImage
+  return isNewerVersion(version, bundledImage.version) ? { reference, tag, version } : bundledImage
 }

@@ -40,17 +40,6 @@ To see who created a pod:
   kubectl -n NAMESPACE get pod NAME -o yaml`,
     exit: 1,
   },
-  'Q4073 no-node-for-pods': {
-    title: 'No other node for the pods',
-    message: 'no other node can run the {pods} pods of {node}',
-    remedy: 'uncordon or add another worker first: quorate machine uncordon NAME',
-    explain: `Pods that are evicted from this node would stay Pending, because all other nodes are
-cordoned, not Ready or reserved for the control plane. Nothing was changed.
-
-To see why a node accepts no pods:
-  kubectl describe node NAME`,
-    exit: 1,
-  },
   'Q4090 volume-leaves-with-node': {
     title: 'Volume that exists only on a machine that is being removed',
     message: '{application} would lose its data: the volume of PVC {claim} exists only on {node}',
@@ -62,14 +51,6 @@ that no pod uses now. Nothing was changed.
 
 If the application has the same data on other machines, such as a replicated database, delete the
 PVC and remove the machine. A StatefulSet then creates a new PVC on another machine.`,
-    exit: 1,
-  },
-  'Q4085 other-zone-drained': {
-    title: 'Nodes of another zone are drained',
-    message: '{machine} is not drained, because {nodes} in zone {zone} already runs no new pods',
-    remedy: 'complete the work there first: quorate machine uncordon {node}',
-    explain: `Only releases up to 0.3.0 report this. A drain counts the ready pods of each
-application, whatever the zones of the cordoned nodes (Q4306).`,
     exit: 1,
   },
   'Q4074 drain-timed-out': {

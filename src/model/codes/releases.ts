@@ -1,11 +1,5 @@
 import type { CodeEntries } from '../problem.js'
 
-/**
- * Codes that earlier releases reported, and the code that is reported in their place. `quorate
- * explain` accepts both.
- */
-export const previousCodes: Readonly<Record<string, string>> = { Q3502: 'Q2004', Q7530: 'Q5301' }
-
 /** Problems with files and state from earlier quorate releases. */
 export const releaseCodes = {
   'Q1902 former-timing-profile': {

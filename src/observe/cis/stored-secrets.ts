@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import type { EtcdClient } from '../../client/etcd.js'
-import type { CallOptions } from '../../client/http.js'
+import type { CallOptions } from '../../client/http-message.js'
 
 /** A Secret has at most 1 MiB, so one page has at most 50 MiB of data. */
 const pageSize = 50

@@ -1,9 +1,9 @@
 // A cluster that quorate knows only from the user's kubeconfig.
 
 import { fallBackTo } from '../../base/trace.js'
+import type { KubeconfigSource } from '../../client/kubeconfig-files.js'
 import { KubernetesClient } from '../../client/kubernetes.js'
 import { getNamespacePath } from '../../client/kubernetes-object.js'
-import type { KubeconfigSource } from '../../discover/kubeconfig-files.js'
 import {
   type Kubeconfig,
   loadKubeconfig,

@@ -4,7 +4,7 @@ import { builtInCluster } from '../../config/init.js'
 import { type ClusterLoadResult, loadClusterFile } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
-import { ProblemError } from '../../model/problem.js'
+import { combineProblems } from '../../model/problem.js'
 import { requireNotObserved } from '../state/observed.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
 import { findRecordedSpecs } from '../state/recorded-specs.js'
@@ -22,7 +22,7 @@ export const refuseObservedName = async (file: string): Promise<void> => {
 const requireCluster = ({ cluster, problems }: ClusterLoadResult, emit: Emit): Cluster => {
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (errors.length > 0 || !cluster) {
-    throw new AggregateError(errors.map((error) => new ProblemError(error)))
+    throw combineProblems(errors)
   }
 
   for (const warning of problems) emit({ type: 'warned', problem: warning })

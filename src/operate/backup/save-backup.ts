@@ -22,7 +22,7 @@ import { generateTempPath, removeAbandonedTempFiles } from '../../base/atomic-fi
 import { sha256 } from '../../base/sha256.js'
 import { fallBackTo } from '../../base/trace.js'
 import type { EtcdClient, EtcdStatus } from '../../client/etcd.js'
-import type { CallOptions } from '../../client/http.js'
+import type { CallOptions } from '../../client/http-message.js'
 import { toYaml } from '../../config/to-yaml.js'
 import { saveAndDescribeSnapshot } from '../../etcd/snapshot.js'
 import { isTooLargeToHash, readWholeStore } from '../../etcd/whole-store.js'

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { replaceFile } from '../../base/atomic-file.js'
+import { readTextFile } from '../../base/text.js'
 import { discardError } from '../../base/trace.js'
 import { tarEnd, writeTarText } from '../../bundle/tar-write.js'
 import { toYaml } from '../../config/to-yaml.js'
@@ -93,7 +94,7 @@ const readClusterFile = async (
   file: string | undefined,
   cluster: Cluster | undefined,
 ): Promise<string | undefined> => {
-  if (file !== undefined && isPath(file)) return filterClusterFile(await readFile(file, 'utf8'))
+  if (file !== undefined && isPath(file)) return filterClusterFile(await readTextFile(file))
   return cluster && filterClusterFile(toYaml(cluster))
 }
 

@@ -9,7 +9,7 @@ import { listRequiredChecks } from '../../check/registry.js'
 import { checkUntilStable } from '../../check/run-checks.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, withoutMachines } from '../../model/cluster.js'
-import { ProblemError, problem, problemError } from '../../model/problem.js'
+import { combineErrors, ProblemError, problem, problemError } from '../../model/problem.js'
 import { isNoWorse, noToleratedFailures } from '../../model/tolerated-failures.js'
 import type { ObserveOptions } from '../../observe/cluster-facts.js'
 import { waitForApi } from '../../steps/control-plane.js'
@@ -103,7 +103,7 @@ const buildChecksError = (failures: CheckResult[], total: number, ms: number): A
     seconds: Math.round(ms / 1000),
   })
 
-  return new AggregateError([...causes.slice(0, maxReportedCauses), summary])
+  return combineErrors([...causes.slice(0, maxReportedCauses), summary])
 }
 
 /**

@@ -9,7 +9,7 @@ import { discardError, fallBackTo } from '../../base/trace.js'
 import { predictPlannedOutage } from '../../config/outage/planned.js'
 import { type Cluster, withoutMachines } from '../../model/cluster.js'
 import type { Batch, Plan, PlannedStep } from '../../model/plan.js'
-import { ProblemError, problem, problemError } from '../../model/problem.js'
+import { combineErrors, ProblemError, problem, problemError } from '../../model/problem.js'
 import { withConsequences } from '../../plan/consequences.js'
 import { type ExpandOptions, expandStages, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
@@ -342,7 +342,7 @@ const buildRunError = (preparedTree: PreparedTree, outcome: RunOutcome): Aggrega
     problemError('steps-failed', { failed: failures.length, total: results.length, notRun }),
   )
 
-  return new AggregateError(errors)
+  return combineErrors(errors)
 }
 
 const hasOnlyAllowedFailures = ({ mayFail = [] }: StepTree, { results }: RunOutcome): boolean =>

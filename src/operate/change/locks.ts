@@ -80,6 +80,7 @@ export const withLocalLocks = async <T>(
       cluster: cluster.name,
       place: state.providerName,
       machines,
+      steps: 0,
     })
 
     const result = await work()

@@ -1,9 +1,9 @@
+import { isOlderVersion } from '../../base/version.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { ChangeRecord } from '../state/change-record.js'
 import {
   chooseVersion,
   getVersionBefore,
-  isOlderVersion,
   resumesVersionChange,
   type VersionChange,
 } from '../state/version-record.js'

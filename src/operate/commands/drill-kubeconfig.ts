@@ -1,10 +1,10 @@
 // `drill` and `heal` for any cluster, with only a kubeconfig and the operator's power switch.
 
 import { describeError } from '../../base/describe-error.js'
+import type { KubeconfigSource } from '../../client/kubeconfig-files.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import { TransportError } from '../../client/transport.js'
-import { formatKubectlCommand, type KubeconfigSource } from '../../discover/kubeconfig-files.js'
-import { rejectKubeconfig } from '../../discover/load-kubeconfig.js'
+import { formatKubectlCommand, rejectKubeconfig } from '../../discover/load-kubeconfig.js'
 import { requireReadyForDrill } from '../../drill/drill.js'
 import { predictFaultImpacts } from '../../drill/fault-impacts.js'
 import { createLeaseHeartbeats } from '../../drill/faults/power/heartbeat.js'

@@ -1,12 +1,18 @@
 // Edits the user's cluster file for commands such as `machine add`. The edit is validated in memory
 // and saved separately, so that a refused change leaves the file untouched.
 
-import { readFile, realpath, stat } from 'node:fs/promises'
+import { realpath, stat } from 'node:fs/promises'
 import { fillFile } from '../../base/atomic-file.js'
+import { readTextFile } from '../../base/text.js'
 import { fallBackTo } from '../../base/trace.js'
 import { loadLocated } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
-import { type Problem, ProblemError, problemError } from '../../model/problem.js'
+import {
+  combineProblems,
+  type Problem,
+  type ProblemError,
+  problemError,
+} from '../../model/problem.js'
 import { refuseObservedName } from '../access/load.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
 import { findRecordedSpecs } from '../state/recorded-specs.js'
@@ -26,7 +32,7 @@ export interface EditedFile {
 type ExplainErrors = (errors: readonly Problem[]) => ProblemError | undefined
 
 const readText = (file: string): Promise<string> =>
-  readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  readTextFile(file).catch((error: NodeJS.ErrnoException) => {
     throw problemError('file-access-failed', { file, reason: error.message }, { cause: error })
   })
 
@@ -44,7 +50,7 @@ const loadValidCluster = async (
   const errors = problems.filter((problem) => problem.severity === 'error')
   if (cluster && errors.length === 0) return cluster
 
-  throw explain?.(errors) ?? new AggregateError(errors.map((error) => new ProblemError(error)))
+  throw explain?.(errors) ?? combineProblems(errors)
 }
 
 /** Preserves the file's mode and owner, and a symbolic link to it. */

@@ -10,7 +10,7 @@ import { getMachineByName } from '../../machine/ssh-fleet.js'
 import { type Cluster, getAdoptAddress } from '../../model/cluster.js'
 import { withUniqueHostNames } from '../../model/host-names.js'
 import type { Plan } from '../../model/plan.js'
-import { type ProblemError, problem, problemError } from '../../model/problem.js'
+import { combineErrors, type ProblemError, problem, problemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import { removalStages } from '../../plan/cluster-removal-phases.js'
 import type { StepStatus } from '../../steps/step.js'
@@ -222,7 +222,7 @@ const withFailedHosts = (error: unknown, cluster: string): unknown => {
   const hosts = [...new Set(causes.flatMap((cause) => cause.problem.machine ?? []))]
   if (hosts.length === 0) return error
 
-  return new AggregateError([
+  return combineErrors([
     ...causes,
     problemError('hosts-not-left', { hosts: hosts.join(', '), gone: hosts.join(','), cluster }),
   ])

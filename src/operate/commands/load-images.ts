@@ -30,6 +30,7 @@ import {
   problemError,
   throwIfProblems,
 } from '../../model/problem.js'
+import { stepTitles } from '../../model/step-titles.js'
 import { asProblem } from '../../run/runner.js'
 import { buildImageStoreAccess } from '../../steps/loaded-images.js'
 import { createTarget, type Target } from '../access/cluster-target.js'
@@ -100,7 +101,7 @@ const syncNode = async (
   { emit, signal }: ChangeOptions,
 ): Promise<NodeResult> => {
   const step = `images/load/${machine}`
-  const title = namesToRemove.length > 0 ? 'images are removed' : 'has the loaded images'
+  const title = namesToRemove.length > 0 ? stepTitles.removedImages : 'has the loaded images'
 
   const work = async (): Promise<boolean> => {
     if (await target.provider.isPoweredOff(machine)) {
@@ -192,7 +193,7 @@ const changeImages = async (
     changed: machines.filter((machine) => machine.changed).length,
   })
 
-  const title = isRemoval ? 'images are removed' : 'has the loaded images'
+  const title = isRemoval ? stepTitles.removedImages : 'has the loaded images'
   const nodeSteps = (runningTarget ? nodes(runningTarget.cluster) : []).map(({ name }) => ({
     id: `images/load/${name}`,
     title,

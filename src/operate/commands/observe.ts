@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
 import { splitPemBlocks } from '../../base/pem.js'
 import { fallBackTo } from '../../base/trace.js'
-import { compareVersions } from '../../config/version-change.js'
+import { compareVersions } from '../../base/version.js'
 import { type DiscoveryRequest, withDiscovery } from '../../discover/cluster.js'
 import {
   adminKubeconfig,

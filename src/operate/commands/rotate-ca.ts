@@ -9,7 +9,7 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
 import type { ClientStats } from '../../model/event.js'
-import { type Problem, problem, problemError } from '../../model/problem.js'
+import { combineErrors, type Problem, problem, problemError } from '../../model/problem.js'
 import {
   type CertificateFile,
   readCertificateFiles,
@@ -199,7 +199,7 @@ const requireNewCertificates = async (
   })
 
   const problems = (await Promise.all(queries)).flat()
-  if (problems.length > 0) throw new AggregateError(problems)
+  if (problems.length > 0) throw combineErrors(problems)
 }
 
 /** client-go reloads its token every minute, so this covers two reloads. */

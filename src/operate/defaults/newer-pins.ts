@@ -1,7 +1,7 @@
 // Only `upgrade` installs the newer versions that a release pins, so other commands point to it.
 
+import { compareVersions } from '../../base/version.js'
 import { listOutdatedComponents } from '../../config/component-versions.js'
-import { compareVersions } from '../../config/version-change.js'
 import { isSupported, knownVersions, parseVersion } from '../../config/versions.js'
 import { keepsComponents } from '../../features/takeover/model.js'
 import type { Cluster } from '../../model/cluster.js'

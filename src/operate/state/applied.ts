@@ -10,8 +10,8 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { forgetSnapshot, oncePerPass } from '../../base/pass.js'
 import { sha256 } from '../../base/sha256.js'
 import { discardError } from '../../base/trace.js'
+import { compareVersions, isOlderVersion } from '../../base/version.js'
 import { withHeldVersions } from '../../config/component-versions.js'
-import { compareVersions } from '../../config/version-change.js'
 import { getPodNetworkMode } from '../../features/pod-network/model.js'
 import type { Fleet } from '../../machine/fleet.js'
 import {
@@ -35,7 +35,7 @@ import {
   type UnfinishedRestore,
 } from './change-record.js'
 import type { StateDir } from './state.js'
-import { getVersionBefore, isOlderVersion, type VersionRecord } from './version-record.js'
+import { getVersionBefore, type VersionRecord } from './version-record.js'
 
 const readChangeRecord = oncePerPass(async (path: string): Promise<ChangeRecord | undefined> => {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {

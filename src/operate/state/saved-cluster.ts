@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { appliedName, intendedName } from '../../backup/manifest.js'
 import type { UnpackedBackup } from '../../backup/unpack.js'
-import { compareVersions } from '../../config/version-change.js'
+import { compareVersions } from '../../base/version.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { getNewestDataVersion, selectUnfinishedChange } from './applied.js'

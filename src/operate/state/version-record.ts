@@ -1,11 +1,8 @@
 // Chooses the Kubernetes version for an upgrade or a downgrade, taking an interrupted version
 // change into account. Pinned versions are those that this quorate release lists.
 
-import {
-  compareVersions,
-  findVersionChangeProblem,
-  nextVersion,
-} from '../../config/version-change.js'
+import { isOlderVersion } from '../../base/version.js'
+import { findVersionChangeProblem, nextVersion } from '../../config/version-change.js'
 import { parseVersion, supportedMinors } from '../../config/versions.js'
 import { ProblemError, problemError } from '../../model/problem.js'
 
@@ -15,9 +12,6 @@ export interface VersionRecord {
   to: string
   ended: boolean
 }
-
-export const isOlderVersion = (version: string, other: string): boolean =>
-  compareVersions(version, other) < 0
 
 /**
  * The version that machines may run before a change to `to`. Normally that is the version of the

@@ -1,5 +1,6 @@
 // Preflight rules for a new host's network: ports, addresses, DNS, firewall and the virtual IP.
 
+import { isOlderVersion } from '../../base/version.js'
 import { getIpv6Address, ipv6MachineSubnets, podSubnets } from '../../features/dual-stack/model.js'
 import { hasVxlanDevice } from '../../features/pod-network/render.js'
 import {
@@ -138,8 +139,8 @@ export const nftSets: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const { version = '0', typedSets = [] } = facts.nft ?? {}
   const sets = typedSets.filter((name) => !name.startsWith('kube-proxy/'))
-  const isNewer = version.localeCompare('1.1.3', 'en', { numeric: true }) >= 0
-  if (!isNewer || sets.length === 0 || !nodes(cluster).includes(machine)) return []
+  const isHarmless = isOlderVersion(version, '1.1.3')
+  if (isHarmless || sets.length === 0 || !nodes(cluster).includes(machine)) return []
 
   return [warning(subject, 'nft-sets-crash-kube-proxy', { version, sets: sets.join(', ') })]
 }

@@ -1,6 +1,6 @@
 // Preflight rules for a new host's memory, CPUs and disks.
 
-import { isOlderKernel } from '../../base/kernel.js'
+import { isOlderVersion } from '../../base/version.js'
 import { findSpaceShortages, type SpaceRequirement } from '../../machine/free-space.js'
 import { controlPlanes, etcdMachines } from '../../model/cluster.js'
 import { etcdDataDir } from '../../render/etcd.js'
@@ -76,6 +76,6 @@ export const diskLatency: Rule = (subject) => {
  */
 export const swap: Rule = (subject) => {
   const { swapBytes, container, kernel } = subject.facts
-  if (swapBytes === 0 || container || !isOlderKernel(kernel, [6, 4])) return []
+  if (swapBytes === 0 || container || !isOlderVersion(kernel, '6.4')) return []
   return [warning(subject, 'host-swap-on', { sizeMiB: Math.round(swapBytes / mib) })]
 }

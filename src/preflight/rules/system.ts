@@ -1,11 +1,10 @@
 // Preflight rules for a new host's operating system and kernel.
 
 import { supportedArchitectures } from '../../base/architecture.js'
-import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
+import { isNewerVersion, isOlderVersion } from '../../base/version.js'
 import { getComponentVersions } from '../../config/component-versions.js'
 import { formatInstallCommand } from '../../machine/host-commands.js'
 import { nodes } from '../../model/cluster.js'
-import { isNewer } from '../../steps/newer-version.js'
 import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
 
@@ -73,12 +72,12 @@ export const cpuArchitecture: Rule = (subject) => {
 /**
  * kube-proxy uses nftables, which requires this version (Kubernetes documentation: virtual IPs).
  */
-export const oldestKernel: KernelVersion = [5, 13]
+export const oldestKernel = '5.13'
 
 export const kernel: Rule = (subject) => {
   const { kernel } = subject.facts
-  return isOlderKernel(kernel, oldestKernel)
-    ? [error(subject, 'kernel-too-old', { kernel, needs: oldestKernel.join('.') })]
+  return isOlderVersion(kernel, oldestKernel)
+    ? [error(subject, 'kernel-too-old', { kernel, needs: oldestKernel })]
     : []
 }
 
@@ -114,7 +113,7 @@ export const selinux: Rule = (subject) => {
 export const appArmor: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   if (!facts.stacksAppArmorProfiles) return []
-  if (!isNewer('2.4.4', getComponentVersions(cluster).containerd)) return []
+  if (!isNewerVersion('2.4.4', getComponentVersions(cluster).containerd)) return []
 
   return nodes(cluster).includes(machine) ? [warning(subject, 'apparmor-denies-signals')] : []
 }

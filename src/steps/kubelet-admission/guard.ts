@@ -9,7 +9,7 @@ import { nodePath } from '../../drain/cordon.js'
 import { isMovable } from '../../drain/pods.js'
 import { getMachineByName } from '../../machine/ssh-fleet.js'
 import type { Loss } from '../../model/plan.js'
-import { ProblemError } from '../../model/problem.js'
+import { combineProblems } from '../../model/problem.js'
 import { kubeletFields } from '../../render/worker-kubelet.js'
 import type { StepContext } from '../context.js'
 import { findDrainReason } from '../drain.js'
@@ -138,7 +138,7 @@ const prepareRestart = async (
 
   const problems = toLosses(prediction.rejections, prediction.pods).map(({ problem }) => problem)
   if (problems.length > 0 && !isRepair && !ctx.acceptLoss) {
-    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+    throw combineProblems(problems)
   }
 
   for (const { data } of problems) {

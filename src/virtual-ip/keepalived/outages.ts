@@ -3,7 +3,6 @@
 
 import {
   combineSequential,
-  noOutage,
   type OutageSpan,
   span,
   unboundedOutage,
@@ -142,12 +141,6 @@ export const outages: Outages = {
         ? unboundedOutage('no other balancer takes the address')
         : virtualIpHandOverMs(timing, count),
   },
-  rows: [
-    {
-      failure: 'keepalived killed',
-      outage: (_, count) =>
-        count < 2 ? noOutage('the address stays where it is') : vrrpKilledMs(),
-    },
-  ],
+  rows: [{ failure: 'keepalived killed', kind: 'vrrp-killed' }],
   detection: (timing) => ({ name: 'VRRP advertisement', ms: timing.vrrpAdvertMs }),
 }

@@ -93,8 +93,8 @@ export const outages: Outages = {
     'resources-stopped': handOver,
   },
   rows: [
-    { failure: 'Corosync killed', outage: holderLost },
-    { failure: 'Pacemaker killed', outage: resourcesKilled },
+    { failure: 'Corosync killed', kind: 'membership-killed' },
+    { failure: 'Pacemaker killed', kind: 'resources-killed' },
   ],
   detection: (timing) => ({ name: 'token of Corosync', ms: pacemakerTimes(timing).tokenMs }),
 }

@@ -2,59 +2,37 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isCallExpression, isIdentifier } from 'typescript/unstable/ast/is'
 import { API, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/unstable/sync'
-import { listMonitoringSurface, listStepSurface } from './running-surface.js'
+import { z } from 'zod'
+import { commonFlags } from '../../../src/cli/help.js'
+import { commands } from '../../../src/cli/table.js'
+import { wireSchema } from '../../../src/config/v1alpha1.js'
+import { codes } from '../../../src/model/codes.js'
+import { phaseIds } from '../../../src/plan/phase-ids.js'
+import { listMonitoringSurface } from './monitoring-surface.js'
+
+const root = join(import.meta.dirname, '../../..')
 
 /**
  * Exports, events and JSON results, from the types. A result is the value that a file of the
  * command line passes to `printStructured`.
  */
-const listTypeSurface = (root: string): string[] => {
+const listTypeSurface = (): string[] => {
   const api = new API({ cwd: root })
   try {
     const [{ program, checker }] = api
       .updateSnapshot({ openProject: join(root, 'tsconfig.json') })
       .getProjects()
     const listVariants = (type) => (type.flags & TypeFlags.Union ? type.getTypes() : [type])
-    const fieldsByTypeId = new Map()
 
-    /** Paths of all fields below a type. Lists add nothing to a path. */
-    const listFields = (type): string[] => {
-      if (fieldsByTypeId.has(type.id)) return fieldsByTypeId.get(type.id)
-
-      fieldsByTypeId.set(type.id, [])
-
-      const listObjectFields = (objectType): string[] => {
-        if (checker.isArrayType(objectType) || checker.isTupleType(objectType)) {
-          return checker.getTypeArguments(objectType).flatMap(listFields)
-        }
-        if (
-          ['Map', 'ReadonlyMap', 'Set', 'AbortSignal', 'Error'].includes(
-            objectType.getSymbol()?.name,
-          )
-        ) {
-          return []
-        }
-
-        return [
-          ...checker
-            .getIndexInfosOfType(objectType)
-            .flatMap(({ valueType }) => listFields(valueType).map((path) => `*.${path}`)),
-          // The host of a hosted cluster is a cluster again.
-          ...checker.getPropertiesOfType(objectType).flatMap((field) => {
-            const nestedPaths =
-              field.name === 'host' ? [] : listFields(checker.getTypeOfSymbol(field))
-            return [field.name, ...nestedPaths.map((path) => `${field.name}.${path}`)]
-          }),
-        ]
-      }
-
-      const objects = listVariants(type).filter(
-        (variant) => variant.flags & (TypeFlags.Object | TypeFlags.Intersection),
-      )
-      fieldsByTypeId.set(type.id, [...new Set(objects.flatMap(listObjectFields))])
-
-      return fieldsByTypeId.get(type.id)
-    }
+    /** The fields of an object, or of the items of a list. Nested types are internal. */
+    const listFields = (type): string[] =>
+      listVariants(type)
+        .filter(({ flags }) => flags & (TypeFlags.Object | TypeFlags.Intersection))
+        .flatMap((variant) =>
+          checker.isArrayType(variant) || checker.isTupleType(variant)
+            ? checker.getTypeArguments(variant).flatMap(listFields)
+            : checker.getPropertiesOfType(variant).map(({ name }) => name),
+        )
 
     const listExports = (file: string) =>
       checker.getExportsOfModule(
@@ -155,25 +133,16 @@ const listSchemaFields = (schema, path: string): string[] => [
   ]),
 ]
 
-/**
- * Everything that the checkout in `root` offers to users and their scripts, one name on each line.
- */
-export const surfaceOf = async (root: string): Promise<string[]> => {
-  const load = (file: string) => import(join(root, 'src', file))
-  const [{ commands }, { commonFlags }, { codes }, { wireSchema }, { z }] = await Promise.all([
-    load('cli/table.ts'),
-    load('cli/help.ts'),
-    load('model/codes.ts'),
-    load('config/v1alpha1.ts'),
-    import('zod'),
-  ])
-
+/** Everything that quorate offers to users and their scripts, one name on each line. */
+export const listSurface = async (): Promise<string[]> => {
   const listFlags = (path: string, flags) =>
-    flags.flatMap(({ flags: text, alias, choices = [] }) =>
-      [...text.match(/(?<![\w<-])--?[\w-]+/g), ...(alias ? [alias] : [])].flatMap((name) => [
-        `flag ${path} ${name}${text.includes('<') ? '=' : ''}`,
-        ...choices.map((value) => `flag ${path} ${name}=${value}`),
-      ]),
+    flags.flatMap(({ flags: text, choices = [] }) =>
+      text
+        .match(/(?<![\w<-])--?[\w-]+/g)
+        .flatMap((name) => [
+          `flag ${path} ${name}${text.includes('<') ? '=' : ''}`,
+          ...choices.map((value) => `flag ${path} ${name}=${value}`),
+        ]),
     )
 
   const lines = [
@@ -183,14 +152,11 @@ export const surfaceOf = async (root: string): Promise<string[]> => {
       ...positionals.map((_, i) => `argument ${path} ${i + 1}`),
       ...listFlags(path, flags),
     ]),
-    ...Object.entries(codes).flatMap(([code, { name }]) => [
-      `code ${code}`,
-      ...(name ? [`code ${name}`] : []),
-    ]),
+    ...Object.entries(codes).map(([code, { name }]) => `code ${code} ${name}`),
     ...listSchemaFields(z.toJSONSchema(wireSchema, { io: 'input', reused: 'inline' }), ''),
-    ...listTypeSurface(root),
-    ...(await listMonitoringSurface(root)),
-    ...(await listStepSurface(root)),
+    ...listTypeSurface(),
+    ...(await listMonitoringSurface()),
+    ...phaseIds.map((id) => `step ${id}`),
   ]
 
   return [...new Set(lines)].sort()

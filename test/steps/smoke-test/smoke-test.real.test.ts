@@ -170,7 +170,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         const missing =
           String(files.get(kubeletConfigPath).content) === 'bad' ? 'boot /absent is missing\n' : ''
         return {
-          stdout: `boot haproxy rejects its configuration: [ALERT] (${scripts.length})\n${missing}end\n`,
+          stdout: `rejected haproxy [ALERT] (${scripts.length})\n${missing}end\n`,
         }
       })
 

@@ -4,6 +4,7 @@ import type { Lab } from '../../../lab/lab.js'
 import { powerOn } from '../../../lab/power-on.js'
 import { readBootId } from '../../../machine/boot-id.js'
 import type { Fleet } from '../../../machine/fleet.js'
+import { probeSshPort } from '../../../machine/probe-ssh-port.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { Proof } from '../../report/drill-report.js'
 import type { TimedProof } from '../active-fault.js'
@@ -15,7 +16,6 @@ import {
   removeRecord,
   writeRecord,
 } from './lab-fault-record.js'
-import { probeSshPort } from './probe-ssh-port.js'
 import { combineProofs, waitForProof } from './proofs.js'
 import {
   shutdownPollIntervalMs,

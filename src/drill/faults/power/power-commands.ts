@@ -7,6 +7,7 @@ import type { Socket } from 'node:net'
 import { pause } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { whileWaiting } from '../../../base/waiting.js'
+import { keepTail } from '../../../machine/output.js'
 import { killGroup, runProcess } from '../../../machine/process.js'
 import { traceChild } from '../../../machine/trace-child.js'
 import type { PowerSwitch } from './power-switch.js'
@@ -50,12 +51,9 @@ const runCommand = async (
   traceChild(child, `local command of ${flag}`)
   child.stdin.on('error', fallBackTo(undefined)).end(command)
 
-  let output = ''
-  for (const stream of [child.stdout, child.stderr] as Socket[]) {
-    stream.unref().on('data', (chunk: Buffer) => {
-      output = (output + chunk.toString('utf8')).slice(-maxOutputLength)
-    })
-  }
+  const pipes = [child.stdout, child.stderr] as Socket[]
+  for (const pipe of pipes) pipe.unref()
+  const getOutput = keepTail(pipes, maxOutputLength)
 
   let killReason: string | undefined
   const killAfter = (ms: number, reason: string): NodeJS.Timeout =>
@@ -75,7 +73,7 @@ const runCommand = async (
   if (status === 0) return
 
   await pause(outputDrainMs)
-  onFailure(flag, machine, output.trim())
+  onFailure(flag, machine, getOutput().trim())
   throw new Error(killReason ?? `exited with ${exitSignal ?? `status ${status}`}`)
 }
 

@@ -1,7 +1,7 @@
 // Faults on nodes. They must not interrupt the API (`predicted: 'nothing'`). `expects.also` limits
 // the outages of other probes in the same way. `FaultSpec` (../fault.ts) documents the fields.
 
-import { compareVersions } from '../../../config/version-change.js'
+import { compareVersions } from '../../../base/version.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { Condition } from '../../../model/condition.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'

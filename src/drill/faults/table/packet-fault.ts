@@ -1,4 +1,3 @@
-import type { KernelVersion } from '../../../base/kernel.js'
 import type { Cluster } from '../../../model/cluster.js'
 import type { FaultContext, FaultSpec } from '../fault.js'
 import { getFaultTableName } from '../inject/names.js'
@@ -26,7 +25,7 @@ type PacketFaultDefinition = Omit<
 }
 
 /** From this version, nftables can drop outgoing packets at the network card. */
-const minEgressKernel: KernelVersion = [5, 16]
+const minEgressKernel = '5.16'
 
 const dropsOutgoing = (drop: PacketFaultDefinition['drop'], cluster: Cluster): boolean => {
   const [machine] = cluster.machines

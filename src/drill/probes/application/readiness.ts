@@ -1,11 +1,11 @@
+import { joinNames } from '../../../base/join-names.js'
 import { probeNamespace } from '../../../render/probe.js'
 import type { ApplicationFacts, Replica } from '../../report/application-report.js'
-import { joinWithAnd } from '../../report/format.js'
 import { successesToRecover } from '../measure.js'
 import type { Series } from '../samples.js'
 
 const describeUnreadyReplicas = (replicas: readonly Replica[]): string =>
-  joinWithAnd(replicas.slice(0, 3).map(({ pod, state }) => `pod ${pod} is not ready (${state})`))
+  joinNames(replicas.slice(0, 3).map(({ pod, state }) => `pod ${pod} is not ready (${state})`))
 
 /** Suggests a cause of failed requests, from the application's objects or the source network. */
 const findFailureHint = (

@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { discardError, fallBackTo } from '../../../base/trace.js'
 import type { ApiCredentials } from '../../../client/transport.js'
+import { keepTail } from '../../../machine/output.js'
 import { problemError } from '../../../model/problem.js'
 import { packageProgram } from '../../../package.js'
 import type { Operation, WatchEvent } from '../../history/types.js'
@@ -103,16 +104,14 @@ class LoadClientProcess {
   readonly ended: Promise<string>
   #stopping = false
   #exitReason: string | undefined
-  #stderr = ''
+  readonly #getStderr: () => string
 
   constructor(
     private readonly child: ChildProcess,
     private readonly options: LoadClientOptions,
   ) {
     child.stdin?.on('error', fallBackTo(undefined))
-    child.stderr?.on('data', (chunk: Buffer) => {
-      this.#stderr = (this.#stderr + chunk.toString('utf8')).slice(-2000)
-    })
+    this.#getStderr = keepTail(child.stderr ? [child.stderr] : [])
     if (child.stdout) {
       createInterface({ input: child.stdout }).on('line', (text) => this.#handleLine(text))
     }
@@ -128,7 +127,7 @@ class LoadClientProcess {
       child.once('error', (error) => onExit(error.message))
       child.once('close', (code, signal) => {
         const status = signal ?? `exit status ${code}`
-        const stderrTail = this.#stderr.trim().slice(-300)
+        const stderrTail = this.#getStderr().trim().slice(-300)
         onExit(`${status} ${stderrTail}`.trim())
       })
     })

@@ -1,5 +1,6 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
 import type { Status } from '../../../client/kubernetes-object.js'
+import { LineSplitter } from '../../../machine/output.js'
 import type { WatchEvent } from '../../history/types.js'
 import type { ConnectionTimeouts } from './clients.js'
 import { RequestFailure, type TlsTarget } from './connect.js'
@@ -199,20 +200,12 @@ export class Watcher {
   /** Runs until the watch ends, and returns the reason. */
   async #watch(set: string, fromRevision: number): Promise<string> {
     const { namespace, server, totalMs } = this.options
-    let partialLine = ''
     let isExpired = false
-    const decoder = new TextDecoder()
 
-    const onData = (chunk: Buffer): void => {
-      const lines = (partialLine + decoder.decode(chunk, { stream: true })).split('\n')
-      partialLine = lines.pop() ?? ''
-      for (const line of lines) {
-        if (line === '') continue
-
-        const canContinue = this.#handleMessage(JSON.parse(line) as WatchMessage)
-        if (!canContinue) isExpired = true
-      }
-    }
+    const lines = new LineSplitter((line) => {
+      if (line && !this.#handleMessage(JSON.parse(line) as WatchMessage)) isExpired = true
+    })
+    const onData = (chunk: Buffer): void => lines.push(chunk)
 
     const request = {
       method: 'GET',

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { replaceFile } from '../../../base/atomic-file.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
-import { ProblemError } from '../../../model/problem.js'
+import { combineProblems } from '../../../model/problem.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
 import { readApplied, readPossibleSpecs } from '../../../operate/state/applied.js'
@@ -146,7 +146,7 @@ export const reportAddons = (
 ): void => {
   const problems = results.flatMap(({ problem, more = [] }) => (problem ? [problem, ...more] : []))
   if (isRequired && problems.length > 0) {
-    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+    throw combineProblems(problems)
   }
 
   for (const problem of problems) {

@@ -14,7 +14,7 @@ import {
   getQualifiedKind,
   isServiceAccountToken,
 } from '../../../client/kubernetes-object.js'
-import { problemError } from '../../../model/problem.js'
+import { combineErrors, problemError } from '../../../model/problem.js'
 import { requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
 import { findLiveObject } from '../../../steps/edits/managed-objects.js'
@@ -203,5 +203,5 @@ export const sendAddonObjects = async (
     return isServiceConflict(error) ? explainServiceConflict(ctx, rejection, [object]) : rejection
   })
 
-  throw new AggregateError(await Promise.all(problems))
+  throw combineErrors(await Promise.all(problems))
 }

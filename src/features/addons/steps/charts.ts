@@ -11,7 +11,7 @@ import {
 } from '../../../client/kubernetes.js'
 import { queryApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
-import { ProblemError, problemError } from '../../../model/problem.js'
+import { combineErrors, ProblemError, problemError } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
 import { observeThroughApi, requireApi } from '../../../steps/api-access.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -392,6 +392,6 @@ export const reconcileCharts: StepWork = {
       }
     }
 
-    if (errors.length > 0) throw new AggregateError(errors)
+    if (errors.length > 0) throw combineErrors(errors)
   },
 }

@@ -1,7 +1,7 @@
 // Reads the desired objects of an add-on: the built-in ones, the user's manifests or a chart.
 
-import { readFile } from 'node:fs/promises'
 import { describeError } from '../../../base/describe-error.js'
+import { readTextFile } from '../../../base/text.js'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { formatObjectName } from '../../../client/kubernetes-object.js'
@@ -33,7 +33,7 @@ export interface DesiredAddon {
  */
 export const readManifests = async ({ addons }: Cluster): Promise<KubernetesObject[]> => {
   const files = (addons?.manifests ?? []).map((path, i) =>
-    readFile(path, 'utf8')
+    readTextFile(path)
       .then(parseAddonObjects)
       .catch((error: unknown) => {
         throw problemError('unreadable-referenced-file', {

@@ -1,7 +1,7 @@
 // Reads the volumes of local-path-provisioner: their objects, and their directories on the nodes.
 
 import { basename } from 'node:path/posix'
-import type { CallOptions } from '../../../client/http.js'
+import type { CallOptions } from '../../../client/http-message.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../client/kubernetes-storage.js'
 import { guestScript } from '../../../machine/guest-script.js'

@@ -1,10 +1,10 @@
 // Upgrades or downgrades a control plane that runs as Deployments in a host cluster.
 
 import { until } from '../../../base/until.js'
+import { compareVersions } from '../../../base/version.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { Deployment } from '../../../client/kubernetes-controller.js'
 import type { LiveObject } from '../../../client/kubernetes-object.js'
-import { compareVersions } from '../../../config/version-change.js'
 import { problemError } from '../../../model/problem.js'
 import { toPodFacts } from '../../../observe/objects.js'
 import { readFailuresAt } from '../../../observe/pod-failures.js'

@@ -2,6 +2,7 @@
 // Anything unsupported is added to the draft as an obstacle, which stops the adoption.
 
 import { posix } from 'node:path'
+import { compareVersions } from '../../../base/version.js'
 import { completeVersions } from '../../../config/component-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
 import { findConfiguredProcess, findHostFileText } from '../../../model/discovery.js'
@@ -15,7 +16,6 @@ import { getManifestFlag, type Manifest } from './manifest.js'
 /** The first etcd version with /livez and /readyz. */
 const oldestSupported = '3.5.11'
 
-const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true })
 const toMinor = (version: string): string => version.split('.').slice(0, 2).join('.')
 
 export interface StackedEtcd {
@@ -92,14 +92,14 @@ export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]):
       )
     }
 
-    if (compare(version, oldestSupported) < 0) {
+    if (compareVersions(version, oldestSupported) < 0) {
       return refuse(
         `it runs etcd ${version}, and quorate continues from ${oldestSupported}`,
         `update etcd to ${oldestSupported} or later`,
       )
     }
 
-    if (compare(toMinor(version), newestMinor) > 0) {
+    if (compareVersions(toMinor(version), newestMinor) > 0) {
       return refuse(
         `it runs etcd ${version}, and quorate operates etcd up to ${newestMinor}`,
         'quorate adopt --observe checks it, drills it and saves backups',
@@ -109,10 +109,10 @@ export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]):
     return [{ version, image }]
   })
 
-  const newest = versions.sort((a, b) => compare(a.version, b.version)).at(-1)
+  const newest = versions.sort((a, b) => compareVersions(a.version, b.version)).at(-1)
   const minor =
     etcdMinors.find((candidate) => candidate === toMinor(newest?.version ?? '')) ?? defaultEtcdMinor
-  const isNewer = newest && compare(newest.version, completeVersions({}, minor).etcd) > 0
+  const isNewer = newest && compareVersions(newest.version, completeVersions({}, minor).etcd) > 0
 
   return {
     version: minor === defaultEtcdMinor ? undefined : minor,

@@ -2,7 +2,7 @@
 // `keep`) still runs its original containerd and kubelet; a "released" one gets quorate's in this
 // change. The first of the recorded specs is the running one.
 
-import { isOlderKernel } from '../../../base/kernel.js'
+import { isNewerVersion, isOlderVersion } from '../../../base/version.js'
 import { getMachineByName } from '../../../machine/ssh-fleet.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { hasEtcdPod, isSameMachine, nodes, withoutMachines } from '../../../model/cluster.js'
@@ -16,7 +16,6 @@ import { listPackagedBinaries } from '../../../operate/reconcile/install/package
 import { gatherPreflightFacts } from '../../../preflight/gather.js'
 import { containerdDirectories } from '../../../preflight/rules/software.js'
 import { cgroups, oldestKernel } from '../../../preflight/rules/system.js'
-import { isNewer } from '../../../steps/newer-version.js'
 import { keepsComponents, keptMachines, releasedMachines } from '../model.js'
 import { selectEtcdImage } from '../render.js'
 import { changedSinceAdoption } from '../steps/original-files.js'
@@ -123,7 +122,7 @@ const validateEtcdVersion = async ({
   const versions = (await Promise.allSettled(queries)).flatMap((result) =>
     result.status === 'fulfilled' ? [result.value] : [],
   )
-  const from = versions.find((version) => isNewer(version, to))
+  const from = versions.find((version) => isNewerVersion(version, to))
 
   return from ? [problem('etcd-would-be-older', { from, to })] : []
 }
@@ -145,9 +144,9 @@ const validateKernels = async ({
   )
 
   return nodeFacts
-    .filter(({ reachable, kernel }) => reachable && isOlderKernel(kernel, oldestKernel))
+    .filter(({ reachable, kernel }) => reachable && isOlderVersion(kernel, oldestKernel))
     .map(({ machine, kernel }) =>
-      problem('kernel-too-old', { kernel, needs: oldestKernel.join('.') }, { machine }),
+      problem('kernel-too-old', { kernel, needs: oldestKernel }, { machine }),
     )
 }
 

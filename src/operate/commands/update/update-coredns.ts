@@ -1,3 +1,4 @@
+import { isNewerVersion } from '../../../base/version.js'
 import { nodes } from '../../../model/cluster.js'
 import { hasCoredns } from '../../../model/node.js'
 import {
@@ -5,7 +6,7 @@ import {
   previewCorednsUpdate,
   replaceCoredns,
 } from '../../../steps/coredns/version.js'
-import { describeVersionUpdates, isNewer } from '../../../steps/newer-version.js'
+import { describeVersionUpdates } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
 import { getBundleMetadata } from '../../reconcile/install/prepare-bundle.js'
 import { uploadImages } from '../../reconcile/install/upload.js'
@@ -22,7 +23,7 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, _options, 
     if (!hasCoredns(cluster)) return { versions: [], reason: '' }
 
     const { version: runningVersion, complete } = await observeCoredns(ctx)
-    const versions = isNewer(desiredVersion, runningVersion)
+    const versions = isNewerVersion(desiredVersion, runningVersion)
       ? [{ name: 'coredns', from: runningVersion, to: desiredVersion }]
       : []
     const isRolloutUnfinished =

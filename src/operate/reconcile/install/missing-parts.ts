@@ -29,11 +29,6 @@ export const readInstalledVersions = async (machine: Machine): Promise<Versions>
   return Object.fromEntries(lines.map((line) => line.split(' ') as [string, string]))
 }
 
-export const formatVersions = (versions: Versions): string =>
-  Object.entries(versions)
-    .map(([name, version]) => `${name} ${version}\n`)
-    .join('')
-
 /** Returns the files that machines can get, relative to the layer. */
 export const listLayerFiles = async (layer: string): Promise<string[]> => {
   const entries = await readdir(layer, { recursive: true, withFileTypes: true })

@@ -4,6 +4,7 @@
 
 import { basename } from 'node:path'
 import type { Bundle } from '../../../bundle/ensure.js'
+import { formatVersions } from '../../../bundle/layer.js'
 import { hostedImages } from '../../../features/hosted/render/names.js'
 import { hostedImageOwner } from '../../../features/hosted/steps/images.js'
 import type { Fleet } from '../../../machine/fleet.js'
@@ -24,12 +25,7 @@ import {
 import { readEvictionThreshold } from '../../../steps/eviction-threshold.js'
 import { stampPath } from '../../../steps/stamp.js'
 import { listArchiveTransfers, sendAndImport, toImportParameters } from './import-images.js'
-import {
-  findMissingParts,
-  formatVersions,
-  listLayerFiles,
-  readInstalledVersions,
-} from './missing-parts.js'
+import { findMissingParts, listLayerFiles, readInstalledVersions } from './missing-parts.js'
 import { installPackages } from './packages.js'
 import { discardUsedPreparation } from './prepared-upload.js'
 import { type Recipient, sendFiles } from './send-files.js'

@@ -1,3 +1,4 @@
+import { isOlderVersion } from '../../../base/version.js'
 import { findUnsupportedChanges } from '../../../config/immutable-fields.js'
 import { findVersionChangeProblem } from '../../../config/version-change.js'
 import { parseVersion } from '../../../config/versions.js'
@@ -8,11 +9,11 @@ import {
   type MachineSpec,
 } from '../../../model/cluster.js'
 import { toMachineName } from '../../../model/host-names.js'
-import { ProblemError, problemError } from '../../../model/problem.js'
+import { combineProblems, ProblemError, problemError } from '../../../model/problem.js'
 import type { Session } from '../../access/session.js'
 import type { StepTree } from '../../change/engine.js'
 import { readPossibleSpecs, readVersionRecord } from '../../state/applied.js'
-import { getVersionBefore, isOlderVersion } from '../../state/version-record.js'
+import { getVersionBefore } from '../../state/version-record.js'
 import type { PreviousCluster } from '../machines/previous-machines.js'
 import type { BuildOptions } from '../plan/round.js'
 
@@ -35,7 +36,7 @@ export const requireSupportedChange = async (
     begun: unfinishedClusters,
   })
   if (refusals.length > 0) {
-    throw new AggregateError(refusals.map((refusal) => new ProblemError(refusal)))
+    throw combineProblems(refusals)
   }
 }
 

@@ -2,6 +2,7 @@
 // completed change and `intended` an unfinished one. A takeover is the adoption of a kubeadm
 // cluster.
 
+import { isNewerVersion } from '../../../base/version.js'
 import {
   getEtcdMinor,
   minEtcdPatchForUpgrade,
@@ -10,7 +11,6 @@ import {
 import { isTakeoverUnfinished } from '../../../features/takeover/operate/record.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { phase, type Stage } from '../../../plan/phases.js'
-import { isNewer } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
 import { saveVerifiedBackup } from '../../backup/verified-backup.js'
 import type { Baseline } from '../../change/baseline.js'
@@ -56,7 +56,7 @@ const queryMemberVersions = async ({ baseline, session }: ChangeContext): Promis
  * members can be rolled back only until then.
  */
 export const findEtcdVersionRefusals = (versions: readonly string[], to: string): Problem[] => {
-  const [oldest = to] = versions.toSorted((a, b) => (isNewer(a, b) ? 1 : -1))
+  const [oldest = to] = versions.toSorted((a, b) => (isNewerVersion(a, b) ? 1 : -1))
   const fromMinor = parseMinorNumber(oldest)
   const minorDistance = parseMinorNumber(to) - fromMinor
 
@@ -68,7 +68,7 @@ export const findEtcdVersionRefusals = (versions: readonly string[], to: string)
   if (minorDistance > 1) return refuse('it changes by one minor version at a time', fromMinor + 1)
 
   const minimumVersion = minEtcdPatchForUpgrade[fromMinor] ?? ''
-  if (minorDistance === 1 && isNewer(minimumVersion, oldest)) {
+  if (minorDistance === 1 && isNewerVersion(minimumVersion, oldest)) {
     return refuse(`all members must run ${minimumVersion} or later first`, fromMinor)
   }
 
@@ -88,7 +88,7 @@ export const validateEtcdVersion = async (context: ChangeContext): Promise<Probl
   // A restore replaces the data, and can read a backup from the previous version. So only a
   // downgrade is refused.
   if (baseline.intent.kind === 'restore') {
-    return refusals.filter(({ data }) => isNewer(String(data.version), String(data.to)))
+    return refusals.filter(({ data }) => isNewerVersion(String(data.version), String(data.to)))
   }
 
   if (!startsUpgrade(baseline) || baseline.takeover) return refusals

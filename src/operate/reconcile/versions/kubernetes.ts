@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { isOlderVersion } from '../../../base/version.js'
 import { getComponentVersions, toMinorVersion } from '../../../config/component-versions.js'
 import { oldestKubeletMinor } from '../../../config/kubelet-versions.js'
 import { kubeletSkew, parseVersion } from '../../../config/versions.js'
@@ -16,7 +17,6 @@ import { type Baseline, listFailedChecks } from '../../change/baseline.js'
 import type { ChangeContext } from '../../change/context.js'
 import { resolveVersionChange } from '../../change/versions.js'
 import type { StateDir } from '../../state/state.js'
-import { isOlderVersion } from '../../state/version-record.js'
 import type { Preparation } from '../plan/round.js'
 import { findRemovedApiObjects, warnOfDeprecatedRequests } from './removed-apis.js'
 

@@ -250,6 +250,7 @@ const buildFault = (plan: SampleFault, index: number): FaultReport => {
     domains: plan.domains ?? [],
     predicted: { probe: 'new connection', worstMs: plan.predictedMs, formula: plan.formula },
     measured,
+    limits: {},
     times: {
       plannedMs: -4000,
       armedMs: -900,

@@ -1,5 +1,5 @@
-import { discardError, fallBackTo } from '../../../base/trace.js'
-import type { Fleet } from '../../../machine/fleet.js'
+import { discardError, fallBackTo } from '../base/trace.js'
+import type { Fleet } from './fleet.js'
 
 /**
  * `greets`: sshd sent its banner. `silent`: the kernel accepted the connection, but sshd did not
@@ -9,7 +9,7 @@ export type SshPortState = 'greets' | 'silent' | 'none'
 
 /** Tests a machine's SSH port with a new connection. */
 export const probeSshPort = async (
-  fleet: Fleet,
+  fleet: Pick<Fleet, 'dial'>,
   address: string,
   port: number,
   timeoutMs: number,

@@ -1,6 +1,13 @@
 /** The part of the surface that no type describes: what users see while quorate runs. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { renderMetrics } from '../../../src/dashboard/exporter/exporter.js'
+import { metricsOf } from '../../../src/dashboard/exporter/metrics.js'
+import { prometheusConfig } from '../../../src/features/metrics/monitoring/prometheus.js'
+import { sampleSnapshot } from '../../dashboard/support/sample.js'
+import { demo } from '../../support/demo.js'
+
+const root = join(import.meta.dirname, '../../..')
 
 /** The groups of each match in the source files below a directory. */
 const findMatches = (directory: string, pattern: RegExp): { file: string; groups: string[] }[] =>
@@ -17,16 +24,7 @@ const findMatches = (directory: string, pattern: RegExp): { file: string; groups
 const enumLabels = ['component', 'part', 'status']
 
 /** What the exporter prints for a snapshot with every part. */
-const listExporterMetrics = async (root: string): Promise<string[]> => {
-  const files = [
-    'src/dashboard/exporter/exporter.ts',
-    'src/dashboard/exporter/metrics.ts',
-    'test/dashboard/support/sample.ts',
-  ]
-
-  const [{ renderMetrics }, { metricsOf }, { sampleSnapshot }] = await Promise.all(
-    files.map((file) => import(join(root, file))),
-  )
+const listExporterMetrics = async (): Promise<string[]> => {
   const emptyMetric = metricsOf(sampleSnapshot(0), 0).find(({ rows }) => rows.length === 0)
   if (emptyMetric) {
     throw new Error(`the sample snapshot has no value for the metric ${emptyMetric.name}`)
@@ -45,20 +43,14 @@ const listExporterMetrics = async (root: string): Promise<string[]> => {
 /**
  * The ports of the scrape configuration, and the labels that it gives to all metrics of a target.
  */
-const listScrapeJobs = async (root: string): Promise<string[]> => {
-  const files = ['src/features/metrics/monitoring/prometheus.ts', 'test/support/demo.ts']
-  const [{ prometheusConfig }, { demo }] = await Promise.all(
-    files.map((file) => import(join(root, file))),
-  )
-
-  return prometheusConfig({ ...demo, metrics: { enabled: true } }, 'localhost:8407')
+const listScrapeJobs = (): string[] =>
+  prometheusConfig({ ...demo, metrics: { enabled: true } }, 'localhost:8407')
     .scrape_configs.flatMap(({ static_configs }) => static_configs)
     .flatMap(({ targets: [target], labels }) =>
       [`:${target.split(':')[1]}`, ...Object.keys(labels)].map(
         (portOrLabel) => `job ${labels.job} ${portOrLabel}`,
       ),
     )
-}
 
 /** The HTTP routes that a source directory registers, without the names of their parameters. */
 const listRoutes = (server: string, directory: string): string[] =>
@@ -67,8 +59,8 @@ const listRoutes = (server: string, directory: string): string[] =>
   )
 
 /** Metrics with their labels, scrape jobs and routes. */
-export const listMonitoringSurface = async (root: string): Promise<string[]> => [
-  ...(await listExporterMetrics(root)),
+export const listMonitoringSurface = async (): Promise<string[]> => [
+  ...(await listExporterMetrics()),
   ...findMatches(join(root, 'guest/services'), /\bgauge\('(\w+)'(.*)/g).flatMap(
     ({ groups: [name, rest] }) => [
       `metric machine quorate_${name}`,
@@ -77,30 +69,7 @@ export const listMonitoringSurface = async (root: string): Promise<string[]> => 
       ),
     ],
   ),
-  ...(await listScrapeJobs(root)),
+  ...listScrapeJobs(),
   ...listRoutes('dashboard', join(root, 'src/dashboard/server')),
   ...listRoutes('exporter', join(root, 'src/dashboard/exporter')),
 ]
-
-/**
- * The line for the id of a step, without the machine or file that follows its name. A gate is
- * followed by the step that waits for it.
- */
-export const toStepLine = (id: string): string =>
-  `step ${id.startsWith('gate/') ? 'gate' : id.split('/', 2).join('/')}`
-
-/** The phases of all trees, and the steps that commands report outside of a tree. */
-export const listStepSurface = async (root: string): Promise<string[]> => {
-  const { phaseIds } = await import(join(root, 'src/plan/phase-ids.ts'))
-  const findIds = (pattern: RegExp): string[] =>
-    findMatches(join(root, 'src'), pattern).map(({ groups: [id] }) => id)
-
-  return [
-    ...phaseIds,
-    ...findIds(/\bmaintenanceStages\(\s*'([\w-]+)'/g).map((id) => `${id}/machine`),
-    ...findIds(
-      /(?:\bstep(?::| =)(?: \{\s+id:)?|\bshownStep\(\s*[\w.]*emit,(?:\s*[\w.]+ \?)?)\s*['`]([a-z/-]+)['$]/g,
-    ),
-    ...findIds(/`(gate\/)\$/g),
-  ].map(toStepLine)
-}
