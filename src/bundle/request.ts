@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { buildConnector, Dispatcher } from 'undici'
 import { connectTcp } from '../base/connect-tcp.js'
 import { looksLikeLoopback, stripBrackets } from '../base/host.js'
-import { dialThroughProxy, findProxyInEnvironment } from '../client/proxy.js'
+import { dialThroughProxy, findProxyInEnvironment, toBasicAuth } from '../client/proxy.js'
 import type { Dial } from '../client/transport.js'
 import { trustedCAs } from './trusted-cas.js'
 
@@ -76,19 +76,23 @@ export const request = async (
   address: string,
   options: RequestOptions,
 ): Promise<DownloadResponse> => {
-  const { origin, pathname, search } = new URL(address)
+  const url = new URL(address)
+  const login = toBasicAuth(url)
   const dispatcher = await createDispatcher(options.signal)
 
-  const {
-    statusCode: status,
-    headers,
-    body,
-  } = await dispatcher
-    .request({ ...options, origin, path: pathname + search, reset: true })
+  const response = await dispatcher
+    .request({
+      ...options,
+      origin: url.origin,
+      path: url.pathname + url.search,
+      headers: { ...(login ? { authorization: login } : {}), ...options.headers },
+      reset: true,
+    })
     .catch((cause: unknown) => {
       throw new Error('the request failed', { cause })
     })
 
+  const { statusCode: status, headers, body } = response
   const pairs = Object.entries(headers).map(([name, value]) => [name, String(value)])
   return { status, ok: status >= 200 && status < 300, headers: new Headers(pairs), body }
 }

@@ -58,10 +58,15 @@ export const findProxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | 
 export const findConnectProxy = (url: URL, env: NodeJS.ProcessEnv): URL | undefined =>
   url.protocol === 'https:' ? findProxyInEnvironment(url, env) : undefined
 
-/** Empty if the URL of the proxy has no user name. */
-export const buildProxyAuthHeader = ({ username, password }: URL): Record<string, string> => {
+/** The login of a URL as the value of a header. Undefined if it has no user name. */
+export const toBasicAuth = ({ username, password }: URL): string | undefined => {
   const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString('base64')
-  return username === '' ? {} : { 'proxy-authorization': `Basic ${credentials}` }
+  return username === '' ? undefined : `Basic ${credentials}`
+}
+
+export const buildProxyAuthHeader = (proxy: URL): Record<string, string> => {
+  const login = toBasicAuth(proxy)
+  return login ? { 'proxy-authorization': login } : {}
 }
 
 /**

@@ -156,3 +156,11 @@ it('verifies the certificate of a server', async () => {
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
   expect(await get(url)).toBe('200 secure')
 })
+
+it('logs in to a mirror with the credentials in its address', async () => {
+  const port = await listen(
+    createServer(({ headers }, response) => response.end(headers.authorization)),
+  )
+
+  expect(await get(`http://me:p%40ss@127.0.0.1:${port}/`)).toBe(`200 Basic ${btoa('me:p@ss')}`)
+})
