@@ -1,7 +1,8 @@
 // Issues a kubeconfig with a short-lived client certificate, for `quorate kubeconfig --user`.
 
 import { X509Certificate } from 'node:crypto'
-import { parse, stringify } from 'yaml'
+import { parse } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { problemError } from '../model/problem.js'
 import { issueLeaf, type KeyPair } from './issue.js'
 import { operatorSubjects } from './subjects.js'
@@ -133,7 +134,7 @@ export const issueKubeconfig = async (
   }
 
   return {
-    text: stringify(config, { compat: 'yaml-1.1', lineWidth: 0 }),
+    text: formatYaml(config, { lineWidth: 0 }),
     expires: new Date(new X509Certificate(cert).validTo).toISOString(),
   }
 }

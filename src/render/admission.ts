@@ -1,4 +1,4 @@
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { parseManifestObjects } from '../config/manifest.js'
 import type { Cluster } from '../model/cluster.js'
 
@@ -19,7 +19,7 @@ export const exemptNamespaces = ({ network: { plugin } }: Cluster): string[] => 
  * The limits for events stop a flood, and are far above the rate of a large rollout.
  */
 export const renderAdmissionConfig = (cluster: Cluster): string =>
-  stringify({
+  formatYaml({
     apiVersion: 'apiserver.config.k8s.io/v1',
     kind: 'AdmissionConfiguration',
     plugins: [

@@ -1,4 +1,5 @@
-import { parse, stringify } from 'yaml'
+import { parse } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { anonymousAccess } from '../features/hardening/render/profile.js'
 import type { Cluster } from '../model/cluster.js'
 import { type ControlPlanePart, partPath } from './part.js'
@@ -19,7 +20,7 @@ export const authenticationPart = (cluster: Cluster): ControlPlanePart => {
     path === undefined ? {} : parse(cluster.localFiles?.[path] ?? '', { version: '1.1' })
   if (userConfig?.anonymous) return {}
 
-  const content = stringify(
+  const content = formatYaml(
     {
       apiVersion: 'apiserver.config.k8s.io/v1',
       kind: 'AuthenticationConfiguration',

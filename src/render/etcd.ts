@@ -2,7 +2,7 @@
 // Other members run under systemd, with the configuration and unit rendered here.
 
 import { createHash } from 'node:crypto'
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { sha256 } from '../base/sha256.js'
 import { getEtcdMinor } from '../config/etcd-versions.js'
 import { parseVersion } from '../config/versions.js'
@@ -189,7 +189,7 @@ export const renderEtcdConfig = (
     ...Object.fromEntries(userFlags.map(([flag, value]) => [flag, toEtcdConfigValue(flag, value)])),
   }
 
-  return `# Written by quorate; changes here are overwritten.\n${stringify(config)}`
+  return `# Written by quorate; changes here are overwritten.\n${formatYaml(config)}`
 }
 
 const waitForDisk = `ExecStartPre=+/bin/sh -c 'mountpoint -q ${etcdDataDir} || echo waiting for a disk at ${etcdDataDir}; until mountpoint -q ${etcdDataDir}; do sleep 1; done'\n`

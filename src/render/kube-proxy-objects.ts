@@ -1,4 +1,4 @@
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { getTiming } from '../config/timing.js'
 import { keptMachines } from '../features/takeover/model.js'
@@ -15,7 +15,7 @@ const rbac = 'rbac.authorization.k8s.io'
 const serviceAccountDir = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 const renderKubeconfig = (server: string): string =>
-  stringify({
+  formatYaml({
     apiVersion: 'v1',
     kind: 'Config',
     clusters: [
@@ -42,7 +42,7 @@ const getServerUrl = (cluster: Cluster): string =>
     : nodeEndpointUrl(cluster)
 
 const renderConfigFiles = (cluster: Cluster): Record<string, string> => ({
-  'config.conf': stringify(desiredKubeProxyConfiguration(cluster), { compat: 'yaml-1.1' }),
+  'config.conf': formatYaml(desiredKubeProxyConfiguration(cluster)),
   'kubeconfig.conf': renderKubeconfig(getServerUrl(cluster)),
 })
 

@@ -1,8 +1,8 @@
 // Renders a control plane's kubeadm.yaml, and the patches for the static pods that kubeadm
 // generates from it.
 
-import { stringify } from 'yaml'
 import { toDurationString } from '../base/duration.js'
+import { formatYaml } from '../base/format-yaml.js'
 import { mergeDeeply } from '../base/merge.js'
 import { getComponentImage } from '../bundle/pins.js'
 import { getComponentVersions } from '../config/component-versions.js'
@@ -329,7 +329,7 @@ export const renderKubeadmConfig = (
   ]
 
   const yaml = documents
-    .map((document) => stringify(document, { aliasDuplicateObjects: false, lineWidth: 0 }))
+    .map((document) => formatYaml(document, { aliasDuplicateObjects: false, lineWidth: 0 }))
     .join('---\n')
 
   return `# Written by quorate; changes here are overwritten.\n${yaml}`
@@ -355,7 +355,7 @@ export const withoutImageTags = (config: string): string =>
  * stores that once for all machines.
  */
 export const renderApiServerAddress = (machine: MachineSpec, bindsAllAddresses = false): string =>
-  stringify([
+  formatYaml([
     {
       op: 'add',
       path: '/spec/containers/0/command/-',
@@ -368,7 +368,7 @@ export const renderApiServerAddress = (machine: MachineSpec, bindsAllAddresses =
  * init and at each upgrade.
  */
 export const renderApiServerPatch = (timing: Timing): string =>
-  stringify({
+  formatYaml({
     spec: {
       terminationGracePeriodSeconds: Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds,
     },
@@ -383,7 +383,7 @@ export const renderFilesPatch = (
   files: unknown,
 ): ManagedFile => ({
   path: `${kubeadmPatchesDir}/${component}-files+strategic.yaml`,
-  content: stringify({ metadata: { annotations: filesAnnotation(files) } }),
+  content: formatYaml({ metadata: { annotations: filesAnnotation(files) } }),
 })
 
 export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
@@ -403,7 +403,7 @@ export const renderEtcdPatch = (
   cluster: Pick<Cluster, 'kubernetesVersion' | 'keep' | 'etcd'>,
   { processors: cpus = 2 }: Pick<RenderOptions, 'processors'>,
 ): string =>
-  stringify({
+  formatYaml({
     metadata: {
       annotations: {
         ...versionAnnotation(selectEtcdImage(cluster).version),

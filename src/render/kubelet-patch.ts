@@ -1,4 +1,4 @@
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
@@ -14,6 +14,6 @@ export const kubeletPatchPath = `${kubeadmPatchesDir}/kubeletconfiguration-quora
 export const kubeletPatchFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const { config } = mergeKubeletParts(cluster, machine)
   return Object.keys(config).length > 0
-    ? [{ path: kubeletPatchPath, content: stringify(config, { compat: 'yaml-1.1' }), mode: 0o600 }]
+    ? [{ path: kubeletPatchPath, content: formatYaml(config), mode: 0o600 }]
     : []
 }

@@ -1,7 +1,7 @@
 // Places the files that features and the user add to a control plane component (see part.ts), such
 // as an audit policy, and mounts them into its static pod with a kubeadm patch.
 
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import type { FlaggedComponent } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { computeShortDigest } from './files-annotation.js'
@@ -59,7 +59,7 @@ export const renderPartFiles = (
     ]),
     {
       path: `${kubeadmPatchesDir}/${componentName}${optionalPatchMark}files+strategic.yaml`,
-      content: stringify(patch),
+      content: formatYaml(patch),
       mode: 0o600,
     },
   ]

@@ -1,7 +1,7 @@
 // The optional kubeadm static pod patches: the user's own, and those for etcd's disk and metrics.
 
 import { basename } from 'node:path'
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { parsePatchName } from '../config/patch-name.js'
 import { type Cluster, getLocalFileText, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
@@ -50,7 +50,7 @@ const etcdDiskFiles = (): ManagedFile[] => {
     },
     {
       path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}disk+strategic.yaml`,
-      content: stringify({ spec }),
+      content: formatYaml({ spec }),
       mode: 0o600,
     },
   ]
@@ -64,7 +64,7 @@ const etcdMetricsPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile
   const urls = hasEtcdPod(machine) && etcdMetricsUrls(cluster, machine)
   if (!urls) return []
 
-  const content = stringify([
+  const content = formatYaml([
     { op: 'add', path: '/spec/containers/0/command/-', value: `--listen-metrics-urls=${urls}` },
   ])
 

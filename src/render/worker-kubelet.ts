@@ -1,4 +1,4 @@
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { mergeDeeply } from '../base/merge.js'
 import { nodeAddresses } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
@@ -55,7 +55,7 @@ export const renderWorkerKubeletConfig = (
 ): string => {
   const config = workerKubeletConfig(cluster, machine, timing, options)
   // The kubelet reads YAML 1.1, in which the text `on` needs quotes.
-  return `# Written by quorate; changes here are overwritten.\n${stringify(config, { compat: 'yaml-1.1' })}`
+  return `# Written by quorate; changes here are overwritten.\n${formatYaml(config)}`
 }
 
 export const renderKubeletFlags = (cluster: Cluster, machine: MachineSpec): string => {

@@ -3,7 +3,7 @@
 // `kubeadm token create` need them, and kubelets renew their certificates with one of the bindings.
 
 import { isDeepStrictEqual } from 'node:util'
-import { stringify } from 'yaml'
+import { formatYaml } from '../base/format-yaml.js'
 import { sha256 } from '../base/sha256.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ConfigMap } from '../client/kubernetes-config.js'
@@ -169,7 +169,7 @@ const renderClusterInfo = async (ctx: StepContext): Promise<string> => {
     server: endpointUrl(ctx.cluster),
   }
   const config = { apiVersion: 'v1', kind: 'Config', clusters: [{ cluster, name: '' }] }
-  return stringify(config, { lineWidth: 0 })
+  return formatYaml(config, { lineWidth: 0 })
 }
 
 /**

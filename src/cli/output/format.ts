@@ -26,7 +26,9 @@ export const printStructured = async (
 
   if (format === 'yaml') {
     const { stringify } = await import('yaml')
-    context.out.write(stringify(value, { aliasDuplicateObjects: false, lineWidth: 0 }))
+    context.out.write(
+      stringify(value, { aliasDuplicateObjects: false, lineWidth: 0, compat: 'yaml-1.1' }),
+    )
     return true
   }
 

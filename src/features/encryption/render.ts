@@ -3,8 +3,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { stringify } from 'yaml'
 import { z } from 'zod'
+import { formatYaml } from '../../base/format-yaml.js'
 import { discardError } from '../../base/trace.js'
 import { parseRecord } from '../../config/record.js'
 import { problemError } from '../../model/problem.js'
@@ -97,7 +97,7 @@ export const renderEncryptionConfig = ({ forms, keys }: EncryptionState): string
       : { secretbox: { keys: keys.filter(({ name }) => name === form) } },
   )
 
-  return stringify({
+  return formatYaml({
     apiVersion: 'apiserver.config.k8s.io/v1',
     kind: 'EncryptionConfiguration',
     resources: [{ resources: ['secrets'], providers }],

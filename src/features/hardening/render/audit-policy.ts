@@ -1,4 +1,4 @@
-import { stringify } from 'yaml'
+import { formatYaml } from '../../../base/format-yaml.js'
 
 export const auditDir = '/var/log/kubernetes/audit'
 
@@ -12,7 +12,7 @@ const systemAccounts = 'system:serviceaccounts:kube-system'
  * push everything else out of the log within hours. The first matching rule applies.
  */
 export const renderAuditPolicy = (): string =>
-  stringify(
+  formatYaml(
     {
       apiVersion: 'audit.k8s.io/v1',
       kind: 'Policy',

@@ -3,7 +3,7 @@
 
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { stringify } from 'yaml'
+import { formatYaml } from '../../../base/format-yaml.js'
 import type { Mapping } from '../../../base/merge.js'
 import { type Draft, findCommonEntries } from './draft.js'
 import { copyFlagFiles } from './flag-files.js'
@@ -141,7 +141,7 @@ export const podSettings = (
     const path = posix.join(draft.directories.plain, `${staticPods[pod]}+${type}.yaml`)
     draft.files.push({
       path,
-      text: stringify(content, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false }),
+      text: formatYaml(content, { lineWidth: 0, aliasDuplicateObjects: false }),
     })
 
     return [path]
