@@ -17,7 +17,13 @@ import {
   buildProbeLane,
   createTimeline,
 } from './probes/timeline.js'
-import { buildEmptyFaultReport, type FaultRecord, readFaultRecord, readSamples } from './record.js'
+import {
+  buildEmptyFaultReport,
+  type FaultRecord,
+  type PlannedFault,
+  readFaultRecord,
+  readSamples,
+} from './record.js'
 import { evaluateApplication } from './report/application-verdict.js'
 import type { FaultReport, FaultTimes, Reason, Timeline } from './report/drill-report.js'
 import { listMachineDomains } from './report/machine-domains.js'
@@ -88,6 +94,16 @@ const getStopReason = (record: FaultRecord): Reason | undefined => {
     : { kind: 'not-run', says: `the fault ended early: ${record.stopped}` }
 }
 
+export const buildNotRunReport = (planned: PlannedFault, reason: string): FaultReport => {
+  const draft = buildEmptyFaultReport(planned, reason)
+  return {
+    ...draft,
+    ...evaluateFault(draft),
+    verdict: 'not-evaluated',
+    reasons: [{ kind: 'not-run', says: reason }],
+  }
+}
+
 /**
  * Calculates the report of one fault from its records alone, so the same records always give the
  * same verdict. A fault that ended early never passes: it is `fail` if the records already violate
@@ -99,10 +115,15 @@ export const evaluateRecordedFault = async ({
   const record = await readFaultRecord(directory)
   if (!record) return undefined
 
-  const [{ history }, allSeries] = await Promise.all([
+  const [{ history, gaps }, allSeries] = await Promise.all([
     readHistory(directory),
     readSamples(directory),
   ])
+  // A killed drill leaves gaps too, but its record is still open.
+  if (record.state === 'done' && gaps.length > 0) {
+    return buildNotRunReport(record.planned, `its records are incomplete: ${gaps.join('; ')}`)
+  }
+
   const series = allSeries.filter(({ application }) => !application)
   const safety = evaluateHistory(history, { comparesHashes: !record.withoutEtcd })
 

@@ -1,12 +1,11 @@
 import { problemError } from '../model/problem.js'
-import { evaluateRecordedFault } from './evaluate-fault.js'
+import { buildNotRunReport, evaluateRecordedFault } from './evaluate-fault.js'
 import { type RecordedFault, readRun } from './history/store.js'
-import { buildEmptyFaultReport, type DrillHead, type PlannedFault } from './record.js'
+import type { DrillHead } from './record.js'
 import { evaluateApplications } from './report/application-verdict.js'
 import { assembleReport } from './report/assemble.js'
 import type { DrillReport, FaultReport } from './report/drill-report.js'
 import { mergeRepeats } from './report/repeats.js'
-import { evaluateFault } from './report/verdict.js'
 
 export interface EvaluatedRun {
   report: DrillReport
@@ -23,16 +22,6 @@ export interface EvaluateRunOptions {
   against?: { report: DrillReport; name: string }
   /** Called after each evaluated fault. */
   onFault?: (report: FaultReport) => void
-}
-
-const buildNotRunReport = (planned: PlannedFault, reason: string): FaultReport => {
-  const draft = buildEmptyFaultReport(planned, reason)
-  return {
-    ...draft,
-    ...evaluateFault(draft),
-    verdict: 'not-evaluated',
-    reasons: [{ kind: 'not-run', says: reason }],
-  }
 }
 
 const explainMissingRecord = (head: DrillHead): string => {

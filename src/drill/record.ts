@@ -196,8 +196,10 @@ export const readFaultRecord = async (directory: string): Promise<FaultRecord | 
   try {
     text = await readFile(file, 'utf8')
   } catch (error) {
-    discardError(error)
-    return undefined
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
+
+    const reason = describeError(error)
+    throw problemError('no-recorded-run', { directory: file, reason }, { cause: error })
   }
 
   try {

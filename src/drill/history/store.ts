@@ -1,6 +1,7 @@
 // Writes and reads the directory of a recorded drill. It has run.json and a directory per fault,
 // such as faults/001-etcd-leader-kill/, with operations.ndjson, watch.ndjson, hashes.json,
-// timeline.json and a final state per source, such as final-apiserver-cp-1.json.
+// timeline.json and a final state per source, such as final-apiserver-cp-1.json. counts.json is
+// written last, and shows whether the others are whole.
 
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -28,6 +29,13 @@ export interface RecordedFault {
   n: number
   id: string
   directory: string
+}
+
+/** How many records a fault had when it ended. Absent in the runs of releases up to 0.4.0. */
+interface RecordCounts {
+  operations: number
+  watches: number
+  finals: number
 }
 
 /** Writes a JSON file atomically, even if the power fails. */
@@ -104,17 +112,32 @@ export const recordFault = async (
   const operations = await NdjsonWriter.open(join(directory, 'operations.ndjson'))
   const watch = await NdjsonWriter.open(join(directory, 'watch.ndjson'))
 
+  const counts = { operations: 0, watches: 0 }
+  const finalSources = new Set<string>()
+
   return {
     directory,
-    operation: (operation) => operations.write(operation),
-    watchEvent: (event) => watch.write(event),
-    final: (state) =>
-      writeJsonFile(join(directory, `final-${toFileName(state.source)}.json`), state),
+    operation: (operation) => {
+      operations.write(operation)
+      counts.operations++
+    },
+    watchEvent: (event) => {
+      watch.write(event)
+      counts.watches++
+    },
+    final: (state) => {
+      const source = toFileName(state.source)
+      finalSources.add(source)
+      return writeJsonFile(join(directory, `final-${source}.json`), state)
+    },
     hashes: (hashes) => writeJsonFile(join(directory, 'hashes.json'), hashes),
     timeline: (timeline) => writeJsonFile(join(directory, 'timeline.json'), timeline),
     close: async () => {
       const results = await Promise.allSettled([operations.close(), watch.close()])
       for (const result of results) if (result.status === 'rejected') throw result.reason
+
+      const recorded: RecordCounts = { ...counts, finals: finalSources.size }
+      await writeJsonFile(join(directory, 'counts.json'), recorded)
     },
   }
 }
@@ -148,19 +171,44 @@ export const readRun = async (
   return { head, faults: faults.sort((a, b) => a.n - b.n) }
 }
 
+/** Names the files that lack records which the drill has written. */
+const listGaps = async (
+  directory: string,
+  names: readonly string[],
+  { operations, watches, finals }: History,
+): Promise<string[]> => {
+  const counts = await readJsonFile<RecordCounts>(join(directory, 'counts.json'))
+  // Only an operation can have written the keys of a final state.
+  const hasKeys = finals.some(({ items }) => Object.keys(items).length > 0)
+
+  const describeGap = (name: string, found: number, expected = 0): string[] => {
+    const path = join(directory, name)
+    if (found >= expected) return []
+
+    return [found === 0 && !names.includes(name) ? `${path} is missing` : `${path} is cut short`]
+  }
+
+  return [
+    ...describeGap('operations.ndjson', operations.length, counts?.operations ?? Number(hasKeys)),
+    ...describeGap('watch.ndjson', watches.length, counts?.watches),
+    ...(finals.length < (counts?.finals ?? 0)
+      ? [`a file final-*.json is missing in ${directory}`]
+      : []),
+  ]
+}
+
 /**
- * Reads the records of one fault. `notes` lists what is incomplete: a truncated last line, no final
- * state. Throws no-recorded-run or record-damaged.
+ * Reads the records of one fault. `notes` lists what is incomplete: its `gaps`, and the absence of a
+ * final state. With a gap, a missing record can look like a lost write. Throws no-recorded-run or record-damaged.
  */
 export const readHistory = async (
   directory: string,
-): Promise<{ history: History; notes: string[] }> => {
+): Promise<{ history: History; notes: string[]; gaps: string[] }> => {
   const names = await readdir(directory).catch((error: Error) => {
     throw problemError('no-recorded-run', { directory, reason: error.message }, { cause: error })
   })
   const operations = await readNdjson<Operation>(join(directory, 'operations.ndjson'))
   const watch = await readNdjson<WatchEvent>(join(directory, 'watch.ndjson'))
-  const notes = [operations.torn, watch.torn].filter((note) => note !== undefined)
 
   const finalFiles = names.filter((name) => /^final-.+\.json$/.test(name)).sort()
   const finals: FinalState[] = []
@@ -169,11 +217,12 @@ export const readHistory = async (
     if (state) finals.push(state)
   }
 
-  if (finals.length === 0) notes.push(`${directory}: no final state was recorded`)
-
   const hashes = (await readJsonFile<MemberHash[]>(join(directory, 'hashes.json'))) ?? []
-  return {
-    history: { operations: operations.records, watches: watch.records, finals, hashes },
-    notes,
-  }
+  const history = { operations: operations.records, watches: watch.records, finals, hashes }
+
+  const tornLines = [operations.torn, watch.torn].filter((note) => note !== undefined)
+  const gaps = tornLines.length > 0 ? tornLines : await listGaps(directory, names, history)
+  const notes = finals.length > 0 ? gaps : [...gaps, `${directory}: no final state was recorded`]
+
+  return { history, notes, gaps }
 }
