@@ -59,6 +59,11 @@ export interface CommandSpec {
   examples: readonly Example[]
   /** What the command changes on this computer and on the machines. */
   changes: string
+  /**
+   * Set if it changes nothing, so that Ctrl-C ends it at once. A `local` command has nothing to clean
+   * up; a `remote` one first closes its connections and restores the terminal.
+   */
+  readOnly?: 'local' | 'remote'
   /** Exit statuses of this command, in addition to 2 for wrong usage. */
   exits: readonly (keyof typeof exitStatuses)[]
   /** Everything after the first positional argument is passed unchanged to another command. */

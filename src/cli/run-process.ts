@@ -31,7 +31,10 @@ export const runProcess = async (): Promise<never> => {
     cwd: process.cwd(),
     signal: signals.signal,
     nowMs: Date.now,
-    onCommand: (spec) => signals.leaveToChild(spec.passThrough === true),
+    onCommand: ({ passThrough, readOnly }, { dryRun }) => {
+      signals.leaveToChild(passThrough === true)
+      if (readOnly || dryRun) signals.endAtOnce(readOnly ?? 'remote')
+    },
   })
 
   // Wait until all output is written, even to a slow reader, then exit in spite of open handles.

@@ -29,7 +29,7 @@ export interface CliHost {
    * Called before a command runs, because tools such as ssh and kubectl handle Ctrl-C
    * themselves.
    */
-  onCommand?(spec: CommandSpec): void
+  onCommand?(spec: CommandSpec, context: Context): void
 }
 
 const createContext = (host: CliHost, flags: Record<string, unknown>): Context => {
@@ -154,7 +154,7 @@ export const runCli = async (argv: readonly string[], host: CliHost): Promise<nu
       return 0
     }
 
-    host.onCommand?.(parsed.spec)
+    host.onCommand?.(parsed.spec, context)
     const run = context.debug ? runWithDebug : runCommand
     const status = await run(parsed.spec, validateCommandInput(parsed.spec, parsed), context)
     return host.signal.aborted && !parsed.spec.passThrough ? 130 : status

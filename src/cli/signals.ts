@@ -6,9 +6,16 @@ export interface Interrupts {
   signal: AbortSignal
   /** Set while a child process (ssh, kubectl) controls the terminal and handles Ctrl-C itself. */
   leaveToChild(on: boolean): void
+  /** Lets the first signal end a command that changes nothing. See `CommandSpec.readOnly`. */
+  endAtOnce(readOnly: 'local' | 'remote'): void
   /** Requests a stop at the next safe point. Does not count as Ctrl-C. */
   stop(): void
 }
+
+const interruptSignals = ['SIGINT', 'SIGTERM'] as const
+
+/** The time that a read-only command has to end by itself. */
+const cleanUpMs = 500
 
 /**
  * Installs the signal handlers. The first Ctrl-C requests a stop at the next safe point, the second
@@ -29,6 +36,7 @@ export const handleInterrupts = (
 
   let childOwnsTerminal = false
   let wasInterrupted = false
+  let isReadOnly = false
   const stop = () => controller.abort()
 
   const onSignal = (name: NodeJS.Signals) => {
@@ -41,9 +49,24 @@ export const handleInterrupts = (
 
     wasInterrupted = true
     stop()
+    if (isReadOnly) setTimeout(() => endBySignal(name), cleanUpMs).unref()
   }
 
-  for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, onSignal)
+  // Without a handler, the kernel ends the process, even while it computes.
+  const removeHandlers = (): void => {
+    for (const name of interruptSignals) process.off(name, onSignal)
+  }
+
+  // An exit alone would wait for a thread that is blocked in a pipe.
+  const endBySignal = (name: NodeJS.Signals): void => {
+    if (err.isTTY) err.write(restoreTerminal)
+
+    removeHandlers()
+    process.once('exit', () => process.kill(process.pid, name))
+    exit(130)
+  }
+
+  for (const name of interruptSignals) process.on(name, onSignal)
   process.on('SIGHUP', () => {
     if (hasTerminal) stop()
   })
@@ -52,6 +75,10 @@ export const handleInterrupts = (
     signal: controller.signal,
     leaveToChild: (on) => {
       childOwnsTerminal = on
+    },
+    endAtOnce: (readOnly) => {
+      isReadOnly = true
+      if (readOnly === 'local') removeHandlers()
     },
     stop,
   }

@@ -75,6 +75,7 @@ export const advise = defineCommand({
     { run: 'quorate advise prod', comment: 'with the failover that the last drill measured' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0, 1],
   run: async ({ args, flags }, context) => {
     const assumptions = {

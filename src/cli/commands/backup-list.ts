@@ -19,6 +19,7 @@ export const backupList = defineCommand({
     { run: 'quorate backup list backup@nas:prod', comment: 'which backups are there?' },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 130],
   run: async (input, context) => {
     const [operations, { formatTable }] = await Promise.all([

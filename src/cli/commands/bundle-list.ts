@@ -18,6 +18,7 @@ export const bundleList = defineCommand({
     { run: 'quorate bundle list -o wide', comment: 'with checksums' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0, 2],
   run: async (input, context) => {
     const [bundle, { formatTable }] = await Promise.all([

@@ -7,6 +7,7 @@ export const bundleVerify = defineCommand({
   flags: [outputFlag(['text', 'json', 'yaml'], 'The result')],
   examples: [{ run: 'quorate bundle verify', comment: 'after a disk error, or before an export' }],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 130],
   run: async (input, context) => {
     const [{ withProgress }, bundle] = await Promise.all([

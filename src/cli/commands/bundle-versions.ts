@@ -9,6 +9,7 @@ export const bundleVersions = defineCommand({
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per version, or data')],
   examples: [{ run: 'quorate bundle versions', comment: 'before an upgrade' }],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const [bundle, { formatTable }] = await Promise.all([

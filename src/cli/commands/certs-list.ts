@@ -19,6 +19,7 @@ export const certsList = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {
     const [{ withProgress }, operations, { formatTable }] = await Promise.all([

@@ -67,6 +67,7 @@ export const check = defineCommand({
     { run: 'quorate check --cis', comment: 'which security controls does the cluster meet?' },
   ],
   changes: 'Nothing. Some checks send objects to the API as a dry run.',
+  readOnly: 'remote',
   exits: [0, 1, 4, 5, 130],
   run: async (input, context) => {
     if (input.flags.cis) return checkCis(input, context)

@@ -19,6 +19,7 @@ export const completion = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const { renderCompletionScript } = await import('../completion/script.js')

@@ -17,6 +17,7 @@ export const configDefaults = defineCommand({
     { run: 'quorate config defaults', comment: 'the built-in cluster of quorate up' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const config = await context.load.config()

@@ -18,6 +18,7 @@ export const configExplain = defineCommand({
     { run: 'quorate config explain', comment: 'every field with type and default' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const rows = await (await context.load.config()).fields()

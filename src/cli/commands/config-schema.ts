@@ -11,6 +11,7 @@ export const configSchema = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (_input, context) => {
     context.out.write(await (await context.load.config()).schema())

@@ -56,6 +56,7 @@ With the files of several clusters on one network, it also finds addresses, rout
     { run: 'quorate config validate prod.yaml test.yaml', comment: 'two clusters on one network' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const files =

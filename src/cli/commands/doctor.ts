@@ -118,6 +118,7 @@ For a live cluster, it also predicts which workloads go down if a node or a zone
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0, 1, 4, 5],
   run: async (givenInput, context) => {
     const input = withDefaultKubeconfig(givenInput, context)

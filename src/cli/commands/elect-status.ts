@@ -48,6 +48,7 @@ export const electStatus = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 4, 5],
   run: async (input, context) => {
     const [

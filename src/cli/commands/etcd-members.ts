@@ -11,6 +11,7 @@ export const etcdMembers = defineCommand({
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per member, or data')],
   examples: [{ run: 'quorate etcd members', comment: 'which members count for the quorum?' }],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 5],
   run: async (input, context) => {
     const [operations, { formatTable }] = await Promise.all([

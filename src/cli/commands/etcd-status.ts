@@ -31,6 +31,7 @@ export const etcdStatus = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 5],
   run: async (input, context) => {
     const [operations, { formatTable }] = await Promise.all([

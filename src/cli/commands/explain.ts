@@ -127,6 +127,7 @@ export const explain = defineCommand({
     { run: 'quorate explain', comment: 'list all problems' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const [query] = input.args

@@ -9,6 +9,7 @@ export const imageList = defineCommand({
   flags: [outputFlag(['text', 'json', 'yaml', 'name'])],
   examples: [{ run: 'quorate image list', comment: 'does every node have the images?' }],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
     const [{ withProgress }, { formatTable }, operations] = await Promise.all([

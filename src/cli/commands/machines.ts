@@ -13,6 +13,7 @@ export const machines = defineCommand({
     { run: 'quorate machines -o name', comment: 'names only, for scripts' },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 5],
   run: async (input, context) => {
     const [operations, { formatTable }] = await Promise.all([

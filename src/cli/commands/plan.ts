@@ -24,6 +24,7 @@ export const plan = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 3, 5, 130],
   run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([

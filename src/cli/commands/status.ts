@@ -28,6 +28,7 @@ export const status = defineCommand({
     },
   ],
   changes: 'Nothing.',
+  readOnly: 'remote',
   exits: [0, 1, 5, 130],
   run: async (input, context) => {
     const operations = await context.load.operations()

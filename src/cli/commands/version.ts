@@ -10,6 +10,7 @@ export const version = defineCommand({
     { run: 'quorate version -o json', comment: 'with Node version and platform' },
   ],
   changes: 'Nothing.',
+  readOnly: 'local',
   exits: [0],
   run: async (input, context) => {
     const { packageVersion } = await import('../../package.js')
