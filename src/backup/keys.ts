@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import type { Decrypter } from 'age-encryption'
 import { createFile } from '../base/atomic-file.js'
 import { describeError } from '../base/describe-error.js'
+import { inputLimits } from '../base/input-limits.js'
 import { readTextFile } from '../base/text.js'
 import { problemError } from '../model/problem.js'
 import { type AgeStart, headerLength, nonceBytes } from './age-stream.js'
@@ -23,7 +24,7 @@ export interface BackupKeys {
 }
 
 const readKeyFile = (path: string): Promise<string> =>
-  readTextFile(path).catch((cause: unknown) => {
+  readTextFile(path, inputLimits.credentialBytes).catch((cause: unknown) => {
     throw problemError(
       'backup-key-unusable',
       { key: path, reason: describeError(cause) },

@@ -3,6 +3,7 @@ import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fillFile } from '../base/atomic-file.js'
 import { describeError } from '../base/describe-error.js'
+import { discardError } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { bucketUrl, openBucket } from './bucket.js'
 import { openSshLocation } from './ssh-location.js'
@@ -102,15 +103,23 @@ export async function* withAbortSignal(
 /** Names of partial files that a killed process left (base/atomic-file.ts). */
 const partialFilePattern = /\.tar\.gz\.age\.new-\d+-[0-9a-f]+$/
 
+/** A link can lead nowhere, and another computer can delete an old backup meanwhile. */
+const ignoreMissingFile = (error: NodeJS.ErrnoException): undefined => {
+  if (error.code !== 'ENOENT' && error.code !== 'ELOOP') throw error
+  return discardError(error)
+}
+
 const openDirectory = (text: string): BackupLocation => {
   const directory = resolve(text)
   return {
     name: text,
     list: async () => {
-      const names = await readdir(directory)
-      return Promise.all(
-        names.map(async (name) => ({ name, bytes: (await stat(join(directory, name))).size })),
-      )
+      const listFile = async (name: string): Promise<{ name: string; bytes: number }[]> => {
+        const stats = await stat(join(directory, name)).catch(ignoreMissingFile)
+        return stats?.isFile() ? [{ name, bytes: stats.size }] : []
+      }
+
+      return (await Promise.all((await readdir(directory)).map(listFile))).flat()
     },
     prepare: async () => {
       await mkdir(directory, { recursive: true, mode: 0o700 })

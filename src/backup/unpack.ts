@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import type { Decrypter } from 'age-encryption'
 import { describeError } from '../base/describe-error.js'
+import { inputLimits } from '../base/input-limits.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { readTar, type TarEntry } from '../bundle/tar-read.js'
@@ -84,11 +85,8 @@ export const unpackBackup = async (
   }
 }
 
-/** Maximum size of each file except the snapshot. */
-const maxFileBytes = 64 * 1024 ** 2
-
 const readEntry = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
-  if (size > maxFileBytes) throw new Error(`${path} is too large`)
+  if (size > inputLimits.backupFileBytes) throw new Error(`${path} is too large`)
   return buffer(body)
 }
 

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
 import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
 
 /**
@@ -8,7 +8,35 @@ import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
  */
 export const decodeText = (bytes: Uint8Array): string => legacyHookDecode(bytes)
 
-export const readTextFile = async (path: string): Promise<string> =>
-  decodeText(await readFile(path))
+const requireWithinLimit = (bytes: Buffer, maxBytes: number): Buffer => {
+  if (bytes.length <= maxBytes) return bytes
 
-export const readTextFileSync = (path: string): string => decodeText(readFileSync(path))
+  throw new Error(`it is larger than the limit of ${maxBytes / 1024 ** 2} MiB`)
+}
+
+/** A pipe or a device has no size, so this reads one byte more than the limit. */
+export const readLimitedFile = async (path: string, maxBytes: number): Promise<Buffer> =>
+  requireWithinLimit(await buffer(createReadStream(path, { end: maxBytes })), maxBytes)
+
+export const readLimitedFileSync = (path: string, maxBytes: number): Buffer => {
+  const descriptor = openSync(path, 'r')
+
+  try {
+    // Pages that are never written take no memory.
+    const bytes = Buffer.allocUnsafe(maxBytes + 1)
+    let length = 0
+    for (let count = 1; count > 0; length += count) {
+      count = readSync(descriptor, bytes, length, bytes.length - length, null)
+    }
+
+    return requireWithinLimit(bytes.subarray(0, length), maxBytes)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+export const readTextFile = async (path: string, maxBytes: number): Promise<string> =>
+  decodeText(await readLimitedFile(path, maxBytes))
+
+export const readTextFileSync = (path: string, maxBytes: number): string =>
+  decodeText(readLimitedFileSync(path, maxBytes))

@@ -4,7 +4,8 @@
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { describeError } from '../base/describe-error.js'
-import { discardError } from '../base/trace.js'
+import { inputLimits } from '../base/input-limits.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { readTar } from './tar-read.js'
 
@@ -26,8 +27,6 @@ export interface ArchiveIndex {
 
 export const indexName = 'quorate-bundle.json'
 
-const maxIndexBytes = 4 << 20
-
 const isIndex = (value: unknown): value is ArchiveIndex => {
   if (typeof value !== 'object' || value === null) return false
 
@@ -43,6 +42,12 @@ const isIndex = (value: unknown): value is ArchiveIndex => {
 /** Valid labels and names of ready files. They cannot lead out of a directory. */
 const labelPattern = /^[a-z0-9][a-z0-9-]*$/
 const readyFilePattern = /^ready-[0-9a-f]+-(modules|releases)\.json$/
+
+const isCompressed = (path: string): Promise<boolean> =>
+  buffer(createReadStream(path, { end: 1 })).then(
+    (start) => start.toString('hex') === '1f8b',
+    fallBackTo(false),
+  )
 
 /**
  * Reads the index of an archive and checks all names up to its end. Throws invalid-bundle-archive
@@ -63,7 +68,7 @@ export const readBundleArchive = async (
     for await (const entry of readTar(createReadStream(path, { highWaterMark: 4 << 20 }))) {
       signal?.throwIfAborted()
       if (!index) {
-        if (entry.path !== indexName || entry.size > maxIndexBytes) {
+        if (entry.path !== indexName || entry.size > inputLimits.indexBytes) {
           return refuse(`it does not begin with ${indexName}`)
         }
 
@@ -93,6 +98,9 @@ export const readBundleArchive = async (
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
       return refuse('there is no such file', error)
     }
+
+    if (!index && (await isCompressed(path)))
+      return refuse('it is compressed; run gunzip first', error)
 
     return refuse(describeError(error), error)
   }

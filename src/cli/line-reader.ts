@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { inputLimits } from '../base/input-limits.js'
 import { readTextFileSync } from '../base/text.js'
 import { discardError } from '../base/trace.js'
 import { mayHoldSecret } from '../config/redact.js'
@@ -14,7 +15,9 @@ export const createLineReader = (cwd: string): ((position: Position) => string |
     let lines = files.get(position.file)
     if (!lines) {
       try {
-        lines = readTextFileSync(resolve(cwd, position.file)).split('\n')
+        lines = readTextFileSync(resolve(cwd, position.file), inputLimits.clusterFileBytes).split(
+          '\n',
+        )
       } catch (error) {
         discardError(error)
         lines = []

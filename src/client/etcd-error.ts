@@ -2,6 +2,7 @@
 
 import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
+import type { HttpResponse } from './http-message.js'
 import type { Outcome } from './transport.js'
 
 /** Names of the gRPC status codes that etcd uses (grpc.io: status codes). */
@@ -108,4 +109,22 @@ export const parseEtcdError = (
   const text =
     details.message ?? (typeof details.error === 'string' ? details.error : `HTTP ${status}`)
   return new EtcdError(details.code ?? 2, withoutPrefix(text), endpoint, operation)
+}
+
+/** Parses a response of the gateway. Throws EtcdError. */
+export const parseEtcdResponse = <T>(
+  { status, body }: HttpResponse,
+  endpoint: string,
+  operation: string,
+): T => {
+  const text = body.toString('utf8')
+  if (status !== 200) throw parseEtcdError(text, status, endpoint, operation)
+
+  try {
+    return JSON.parse(text) as T
+  } catch (error) {
+    discardError(error)
+    const message = 'the response is not that of an etcd server'
+    throw parseEtcdError({ message }, status, endpoint, operation)
+  }
 }

@@ -1,6 +1,6 @@
 import { fallBackTo } from '../base/trace.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
-import { parseEtcdError } from './etcd-error.js'
+import { parseEtcdResponse } from './etcd-error.js'
 import {
   type Compare,
   encodeCompare,
@@ -89,10 +89,7 @@ export class EtcdClient {
       ...options,
     })
 
-    const text = response.body.toString('utf8')
-    if (response.status !== 200) throw parseEtcdError(text, response.status, this.endpoint, path)
-
-    return JSON.parse(text) as T
+    return parseEtcdResponse<T>(response, this.endpoint, path)
   }
 
   #read<T>(path: string, body: object, options?: CallOptions): Promise<T> {

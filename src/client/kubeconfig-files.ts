@@ -2,10 +2,11 @@
 // errors, "it" is the kubeconfig.
 
 import { existsSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { delimiter, dirname, resolve } from 'node:path'
 import { describeError } from '../base/describe-error.js'
-import { decodeText } from '../base/text.js'
+import { inputLimits } from '../base/input-limits.js'
+import { decodeText, readLimitedFile } from '../base/text.js'
 import { discardError } from '../base/trace.js'
 import {
   findContext,
@@ -55,7 +56,8 @@ export const parseKubeconfigFile = (bytes: Buffer, path: string): KubeconfigFile
 
 const readKubeconfigFile = async (path: string): Promise<KubeconfigFile> => {
   const isPipe = (await stat(path)).isFIFO()
-  const bytes = (isPipe && pipeContents.get(path)) || (await readFile(path))
+  const bytes =
+    (isPipe && pipeContents.get(path)) || (await readLimitedFile(path, inputLimits.kubeconfigBytes))
   if (isPipe) pipeContents.set(path, bytes)
 
   return parseKubeconfigFile(bytes, path)

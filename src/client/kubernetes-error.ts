@@ -4,6 +4,9 @@ import type { HttpResponse } from './http-message.js'
 import type { Status } from './kubernetes-object.js'
 import { TransportError } from './transport.js'
 
+/** quorate's own `reason` for a response with status 200 that is no list, or exceeds a limit. */
+export const unusableListReason = 'UnusableList'
+
 /**
  * An error response of the API server (api-request-refused). `reason` comes from its Status object:
  * NotFound, Conflict, Forbidden, Expired.
@@ -23,6 +26,8 @@ export class ApiError extends ProblemError {
 
   /** The reason alone says little, and a response that a kubelet or a proxy wrote has none. */
   override get summary(): string {
+    if (this.reason === unusableListReason) return this.text
+
     // The text quotes such a response, which can be a part of a pod with its environment.
     if (this.status < 300) return 'the response is not JSON'
     return `status ${this.status}: ${this.text || this.reason}`

@@ -1,9 +1,11 @@
 import { afresh } from '../base/afresh.js'
+import { inputLimits } from '../base/input-limits.js'
 import { discardError } from '../base/trace.js'
 import type { HttpClient } from './http.js'
 import type { CallOptions } from './http-message.js'
-import { ApiError, parseJsonResponse } from './kubernetes-error.js'
+import { ApiError, parseJsonResponse, unusableListReason } from './kubernetes-error.js'
 import type { KubernetesList, KubernetesObject } from './kubernetes-object.js'
+import { readWhenAdmitted } from './retry-after.js'
 
 /**
  * `deadlineMs` is the longest time without data, so a list of any size completes while the server
@@ -31,6 +33,9 @@ const maxAttempts = 3
 
 const metadataMediaType =
   'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json'
+
+const toListError = (http: HttpClient, path: string, text: string): ApiError =>
+  new ApiError(200, unusableListReason, text, http.endpoint, `GET ${path.split('?')[0]}`)
 
 const readPage = async <T>(
   http: HttpClient,
@@ -60,7 +65,7 @@ const readPage = async <T>(
   else if (resourceVersion) query.set('resourceVersion', resourceVersion)
 
   const headers = { accept: metadataOnly ? metadataMediaType : 'application/json' }
-  const response = await http.request({
+  const response = await readWhenAdmitted(http, {
     ...callOptions,
     method: 'GET',
     path: `${collection}?${query}`,
@@ -69,7 +74,12 @@ const readPage = async <T>(
   })
 
   const page = parseJsonResponse<KubernetesList>(response, http.endpoint, `GET ${collection}`)
-  // An empty list of metadata has `items: null`.
+  // An empty list of metadata has `items: null`, and an aggregated API may omit the field.
+  const isEmpty = page?.items === null || (!page?.items && String(page?.kind).endsWith('List'))
+  if (!isEmpty && !Array.isArray(page?.items)) {
+    throw toListError(http, collection, 'the response is not a list')
+  }
+
   const items = page.items ?? []
   return { ...page, items: (transform ? items.map(transform) : items) as T[] }
 }
@@ -81,12 +91,52 @@ const readPages = async <T>(
 ): Promise<KubernetesList<T>> => {
   let page = await readPage<T>(http, path, options)
   const pages = [page.items]
+  let itemCount = page.items.length
+
   while (page.metadata?.continue && options.limit === undefined) {
-    page = await readPage<T>(http, path, options, page.metadata.continue)
+    const { listItems, listPages } = inputLimits
+    if (itemCount > listItems || pages.length >= listPages) {
+      const text = `the list exceeds the limit of ${listItems} objects or ${listPages} pages`
+      throw toListError(http, path, text)
+    }
+
+    const token = page.metadata.continue
+    page = await readPage<T>(http, path, options, token)
+    if (page.metadata?.continue === token) {
+      throw toListError(http, path, 'the server sends the same page of the list again')
+    }
+
     pages.push(page.items)
+    itemCount += page.items.length
   }
 
   return { ...page, items: pages.flat() }
+}
+
+/** Each part of a response restarts its deadline, so a server that trickles needs another limit. */
+const readPagesInTime = async <T>(
+  http: HttpClient,
+  path: string,
+  options: ListOptions,
+): Promise<KubernetesList<T>> => {
+  const { signal } = options
+  signal?.throwIfAborted()
+
+  const controller = new AbortController()
+  const onAbort = (): void => controller.abort(signal?.reason)
+  signal?.addEventListener('abort', onAbort)
+
+  const timer = setTimeout(() => {
+    const text = `the list takes longer than the limit of ${inputLimits.listMs / 60_000} minutes`
+    controller.abort(toListError(http, path, text))
+  }, inputLimits.listMs)
+
+  try {
+    return await readPages<T>(http, path, { ...options, signal: controller.signal })
+  } finally {
+    clearTimeout(timer)
+    signal?.removeEventListener('abort', onAbort)
+  }
 }
 
 /**
@@ -98,7 +148,7 @@ export const listObjects = async <T>(
   path: string,
   options: ListOptions,
 ): Promise<KubernetesList<T>> => {
-  const read = (): Promise<KubernetesList<T>> => readPages<T>(http, path, options)
+  const read = (): Promise<KubernetesList<T>> => readPagesInTime<T>(http, path, options)
 
   for (let attempt = 1; ; attempt++) {
     try {

@@ -48,6 +48,7 @@ export const isReady = ({
   ) === true
 
 export interface KubernetesList<T = KubernetesObject> {
+  kind?: string
   items: T[]
   metadata: { resourceVersion?: string; continue?: string }
 }

@@ -16,6 +16,7 @@ import {
 } from './kubernetes-object.js'
 import { type WatchOptions, watchObjects } from './kubernetes-watch.js'
 import type { ReadPass } from './read-pass.js'
+import { readWhenAdmitted } from './retry-after.js'
 import type { ApiCredentials, Dial, RequestDefaults, TlsIdentity } from './transport.js'
 
 export interface KubernetesTarget extends RequestDefaults {
@@ -134,8 +135,16 @@ export class KubernetesClient {
     return parseJsonResponse<T>(response, this.endpoint, `${method} ${path.split('?')[0]}`)
   }
 
-  get<T = KubernetesObject>(path: string, options?: CallOptions): Promise<T> {
-    return this.#requestJson<T>('GET', path, options)
+  async get<T = KubernetesObject>(path: string, options?: CallOptions): Promise<T> {
+    const headers = { accept: 'application/json' }
+    const response = await readWhenAdmitted(this.#http, {
+      method: 'GET',
+      path,
+      headers,
+      ...options,
+    })
+
+    return parseJsonResponse<T>(response, this.endpoint, `GET ${path.split('?')[0]}`)
   }
 
   /** Like `get`, but returns undefined if the object does not exist. */

@@ -1,4 +1,6 @@
-const maxBodyBytes = 256 * 1024 * 1024
+import { inputLimits } from '../base/input-limits.js'
+
+const maxBodyBytes = inputLimits.responseBytes
 
 /** Collects the parts of a response, up to a limit. */
 export class ResponseBody {

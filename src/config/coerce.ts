@@ -1,6 +1,6 @@
-import { type Document, isScalar } from 'yaml'
 import { z } from 'zod'
 import { prefixedVersions } from '../model/settings/field-types.js'
+import type { FieldPath } from './finding.js'
 import { wireSchema } from './v1alpha1.js'
 import { mapLeaves } from './walk.js'
 
@@ -30,13 +30,15 @@ const coerceText = (text: string, schema: z.core.$ZodType): unknown => {
  * quoted port, an enum value in another letter case, a version without its v. A number given for a
  * string keeps its spelling, so 0640 and 1.10 stay as they are.
  */
-export const coerceToSchema = (content: unknown, doc: Document): unknown =>
+export const coerceToSchema = (
+  content: unknown,
+  getSpelling: (path: FieldPath) => unknown,
+): unknown =>
   mapLeaves(wireSchema, content, [], (value, schema, path) => {
     if (typeof value === 'string') return coerceText(value, schema)
 
     const expectsString = schema instanceof z.ZodString || schema instanceof z.ZodEnum
     if (!expectsString || !['number', 'boolean'].includes(typeof value)) return value
 
-    const node = doc.getIn(path, true)
-    return coerceText((isScalar(node) ? node.source : undefined) ?? String(value), schema)
+    return coerceText(String(getSpelling(path) ?? value), schema)
   })

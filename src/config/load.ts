@@ -2,12 +2,11 @@
 // converts it to a `Cluster`, and runs the cross-field rules. A "located" result can also map later
 // findings to a line and column.
 
-import { type Document, LineCounter, parseDocument, visit, type YAMLError } from 'yaml'
+import { inputLimits } from '../base/input-limits.js'
 import { readTextFile, readTextFileSync } from '../base/text.js'
 import type { Cluster, HostedControlPlane } from '../model/cluster.js'
-import { type Position, type Problem, problem } from '../model/problem.js'
+import { type Problem, problem } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
-import type { ProblemNameWith } from '../model/problem-data.js'
 import { type FindRecordedSpecs, withAbsentFields } from './absent-fields.js'
 import { coerceToSchema } from './coerce.js'
 import { convert, convertHosted } from './convert.js'
@@ -23,9 +22,8 @@ import {
   withHostNames,
 } from './host-addresses.js'
 import { withAbsolutePaths } from './local-files.js'
-import { findPasteArtifact } from './pasted-text.js'
-import { createLocator, positionAt, sortByPosition } from './positions.js'
-import { mayHoldSecret } from './redact.js'
+import { parseClusterYaml } from './parse-yaml.js'
+import { sortByPosition } from './positions.js'
 import { validateAgainstSchema } from './schema-errors.js'
 import type { Wire } from './v1alpha1.js'
 import { validate } from './validate.js'
@@ -42,68 +40,11 @@ export interface ClusterLoadResult {
   locate?: (finding: Finding) => Problem
 }
 
-const classifySyntaxError = (error: YAMLError): ProblemNameWith<'reason'> => {
-  if (error.code === 'DUPLICATE_KEY') return 'duplicate-field'
-  if (error.code === 'MULTIPLE_DOCS') return 'multiple-documents'
-  return 'invalid-yaml'
-}
-
 const describeReadError = (error: unknown): string => {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT') return 'there is no such file'
   if (code === 'EISDIR') return 'it is a directory'
   return message
-}
-
-/**
- * A syntax error and its position. An unclosed quote is reported where it opens, not at the end of
- * the file, where parsing stopped.
- */
-const locateSyntaxError = (error: YAMLError, doc: Document): { reason: string; offset: number } => {
-  const [end] = error.pos
-  if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote')) {
-    return { reason: error.message, offset: end }
-  }
-
-  let offset = end
-  visit(doc, {
-    Scalar: (_, node) => {
-      if (!node.type?.startsWith('QUOTE') || !node.range) return
-
-      const [nodeStart, , nodeEnd] = node.range
-      if (nodeStart <= end && end <= nodeEnd) offset = nodeStart
-    },
-  })
-
-  return {
-    reason: offset === end ? error.message : 'the quote that opens here is never closed',
-    offset,
-  }
-}
-
-/**
- * Most syntax errors are consequences of the first one, so only the first is reported. Duplicate
- * keys are independent of it.
- */
-const listSyntaxProblems = (
-  doc: Document,
-  text: string,
-  getPosition: (offset: number) => Position,
-): Problem[] => {
-  const firstSyntaxError = doc.errors.find((error) => classifySyntaxError(error) === 'invalid-yaml')
-  return doc.errors
-    .filter((error) => error === firstSyntaxError || classifySyntaxError(error) !== 'invalid-yaml')
-    .map((error) => {
-      const { reason, offset } = locateSyntaxError(error, doc)
-      // Parser messages quote the input, so show only the error code if the line may hold a secret.
-      const isSecret =
-        reason === error.message && mayHoldSecret(text.split('\n'), getPosition(offset).line)
-      return problem(
-        classifySyntaxError(error),
-        { reason: isSecret ? error.code.toLowerCase().replaceAll('_', ' ') : reason },
-        { at: getPosition(offset) },
-      )
-    })
 }
 
 /**
@@ -129,7 +70,7 @@ const readHostCluster = (
 
   let text: string
   try {
-    text = readTextFileSync(hostFile)
+    text = readTextFileSync(hostFile, inputLimits.clusterFileBytes)
   } catch (error) {
     return reportUnusable(describeReadError(error))
   }
@@ -178,47 +119,11 @@ const loadText = (
   resolvedHosts: ResolvedHosts,
   findSpecs?: FindRecordedSpecs,
 ): ClusterLoadResult => {
-  const lines = new LineCounter()
-  const getPosition = (offset: number) => positionAt(lines, file, offset)
-  const doc = parseDocument(text, {
-    lineCounter: lines,
-    prettyErrors: false,
-    logLevel: 'error',
-    uniqueKeys: true,
-    version: '1.2',
-  })
+  const parsed = parseClusterYaml(text, file)
+  if ('problems' in parsed) return parsed
 
-  const pasteArtifact = findPasteArtifact(text)
-  if (pasteArtifact) {
-    const data = { found: pasteArtifact.found, fix: pasteArtifact.fix }
-    return { problems: [problem('pasted-text', data, { at: getPosition(pasteArtifact.offset) })] }
-  }
-
-  if (doc.errors.length > 0) return { problems: listSyntaxProblems(doc, text, getPosition) }
-  if (doc.contents === null) {
-    return { problems: [problem('empty-cluster-file', { file }, { at: getPosition(0) })] }
-  }
-
-  let content: unknown
-  try {
-    content = doc.toJS({ maxAliasCount: 100 })
-  } catch (error) {
-    // The message ends with the name of an alias, which can be a password that begins with *, so
-    // omit that part.
-    const [reason = '', alias] = (error as Error).message.split(': ')
-    return {
-      problems: [
-        problem(
-          'invalid-yaml',
-          { reason },
-          { at: getPosition(alias ? text.indexOf(`*${alias}`) : 0) },
-        ),
-      ],
-    }
-  }
-
-  const locate = createLocator(doc, lines, file)
-  const migration = replaceDeprecatedValues(coerceToSchema(content, doc))
+  const { content, locate, getSpelling } = parsed
+  const migration = replaceDeprecatedValues(coerceToSchema(content, getSpelling))
   const schemaResult = validateAgainstSchema(migration.content)
   if (!schemaResult.wire) return { problems: sortByPosition(schemaResult.findings.map(locate)) }
 
@@ -269,7 +174,7 @@ export const loadLocatedFile = async (
 ): Promise<ClusterLoadResult> => {
   let text: string
   try {
-    text = await readTextFile(path)
+    text = await readTextFile(path, inputLimits.clusterFileBytes)
   } catch (error) {
     const reason = describeReadError(error)
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }

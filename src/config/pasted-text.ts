@@ -1,4 +1,5 @@
 import { Lexer } from 'yaml'
+import { findPastedCharacter } from '../base/pasted-characters.js'
 
 /** What a browser, a chat or an editor has left in a text, and what to do about it. */
 export interface PasteArtifact {
@@ -7,28 +8,6 @@ export interface PasteArtifact {
   fix: string
 }
 
-const formatCodePoint = (character: string): string =>
-  `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
-
-const characters: readonly { pattern: RegExp; name: string; fix: string }[] = [
-  {
-    pattern: /[\u00a0\u2000-\u200a\u202f\u3000]/,
-    name: 'a no-break or wide space',
-    fix: 'replace each with an ordinary space',
-  },
-  {
-    pattern: /[\u200b\u2060\ufeff\u00ad]/,
-    name: 'an invisible character',
-    fix: 'delete it, or type the line again',
-  },
-  {
-    pattern: /^[\u2018\u2019\u201c\u201d\u201e]/,
-    name: 'a typographic quote',
-    fix: 'replace each with " or \'',
-  },
-  { pattern: /^[\u2013\u2014\u2212]/, name: 'a typographic dash', fix: 'replace each with -' },
-]
-
 /** Comments and text in quotes may contain any character. */
 const findStrayCharacter = (text: string): PasteArtifact | undefined => {
   let offset = 0
@@ -36,17 +15,8 @@ const findStrayCharacter = (text: string): PasteArtifact | undefined => {
     // The lexer also yields markers that are not in the text.
     if (!text.startsWith(token, offset)) continue
 
-    const isExempt = /^[#"']/.test(token)
-    for (const { pattern, name, fix } of isExempt ? [] : characters) {
-      const match = pattern.exec(token)
-      if (match) {
-        return {
-          offset: offset + match.index,
-          found: `${name} (${formatCodePoint(match[0])})`,
-          fix,
-        }
-      }
-    }
+    const pasted = /^[#"']/.test(token) ? undefined : findPastedCharacter(token)
+    if (pasted) return { offset: offset + pasted.index, found: pasted.found, fix: pasted.fix }
 
     offset += token.length
   }

@@ -2,6 +2,7 @@
 // convert.ts applies them. `sections` adds the fields declared in model/settings and by features.
 
 import { z } from 'zod'
+import { inputLimits } from '../base/input-limits.js'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
 import { jumpPattern } from '../model/login.js'
 import {
@@ -339,7 +340,11 @@ const spec = z
     ssh: ssh(
       'How to reach all machines over SSH; absent = quorate creates the machines on this computer.',
     ).optional(),
-    machines: z.array(machine).min(1).meta({ description: 'All machines.' }),
+    machines: z
+      .array(machine)
+      .min(1)
+      .max(inputLimits.machines)
+      .meta({ description: 'All machines.' }),
   })
   .meta({ description: 'The cluster.' })
 

@@ -56,6 +56,7 @@ import { addressForEachPod, podCidrForEachNode } from './rules/pod-addresses.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
 import type { Rule, ValidationInput } from './rules/rule.js'
 import { hardenedProfile } from './rules/security.js'
+import { sshUsers } from './rules/ssh.js'
 import {
   disjointSubnets,
   dnsDomain,
@@ -75,6 +76,7 @@ import {
   rolesSpread,
   severalZones,
   zonesComplete,
+  zonesSpeltAlike,
 } from './rules/zones.js'
 
 const rules: readonly Rule[] = [
@@ -114,7 +116,7 @@ const rules: readonly Rule[] = [
   ],
   ...[balancerCountInRange, warnOfEvenBalancers, balancerAddresses, balancerRoleIsUsed],
   ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, metallbIsSchedulable],
-  ...[zonesComplete, severalZones, rolesSpread, membersSpread, balancersSpread],
+  ...[zonesComplete, zonesSpeltAlike, severalZones, rolesSpread, membersSpread, balancersSpread],
   ...[addressPools, dnsReplicas, labGateway],
   ...[registries, proxy, firewallPorts],
   ...featureRules,
@@ -126,6 +128,7 @@ const rules: readonly Rule[] = [
     backupCredentials,
     networkManifest,
     sshFiles,
+    sshUsers,
     settingFiles,
   ],
   hardenedProfile,

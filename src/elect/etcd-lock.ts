@@ -1,6 +1,6 @@
 import { type Instant, pause, readClock } from '../base/clock.js'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { type EtcdError, parseEtcdError } from '../client/etcd-error.js'
+import { type EtcdError, parseEtcdError, parseEtcdResponse } from '../client/etcd-error.js'
 import {
   encodeCompare,
   encodeRangeRequest,
@@ -118,10 +118,7 @@ export class EtcdLock implements Lock {
       repeatable,
     })
 
-    const text = response.body.toString('utf8')
-    if (response.status !== 200) throw parseEtcdError(text, response.status, client.endpoint, path)
-
-    return JSON.parse(text) as T
+    return parseEtcdResponse<T>(response, client.endpoint, path)
   }
 
   async #readKey(

@@ -5,6 +5,8 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'
 import { stripBrackets } from '../base/host.js'
+import { inputLimits } from '../base/input-limits.js'
+import { readLimitedFileSync } from '../base/text.js'
 import {
   findContext,
   getText,
@@ -108,7 +110,8 @@ const toAccess = ({ cluster, user, userName, namespace }: SelectedContext): Kube
  */
 export const readKubeconfig = (path: string, context?: string): KubernetesAccess => {
   try {
-    return toAccess(findContext([parseKubeconfigFile(readFileSync(path), resolve(path))], context))
+    const bytes = readLimitedFileSync(path, inputLimits.kubeconfigBytes)
+    return toAccess(findContext([parseKubeconfigFile(bytes, resolve(path))], context))
   } catch (cause) {
     if (cause instanceof ProblemError) throw cause
 

@@ -1,6 +1,7 @@
 // Parses OCI and Docker image manifests, and resolves a multi-platform index to one platform.
 
 import { getDefaultArch } from '../base/architecture.js'
+import { inputLimits } from '../base/input-limits.js'
 import { sha256 } from '../base/sha256.js'
 import { isDigest } from './reference.js'
 
@@ -33,7 +34,7 @@ export const indexType = 'application/vnd.oci.image.index.v1+json'
 export const manifestType = 'application/vnd.oci.image.manifest.v1+json'
 
 /** containerd accepts no larger manifest. */
-export const maxManifestBytes = 4 * 1024 ** 2
+export const maxManifestBytes = inputLimits.indexBytes
 
 const isDescriptor = (value: Partial<Descriptor> | undefined): value is Descriptor =>
   isDigest(value?.digest) && Number.isSafeInteger(value.size)

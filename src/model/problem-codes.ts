@@ -52,6 +52,7 @@ export const problemCodes = {
   'etcd-majority-in-one-zone': 'Q1502',
   'machines-without-zone': 'Q1503',
   'single-zone': 'Q1504',
+  'zones-differ-in-case': 'Q1505',
   'shared-endpoint': 'Q1601',
   'shared-router-id': 'Q1602',
   'shared-pod-subnet': 'Q1603',

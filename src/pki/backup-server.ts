@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { parseIniSection } from '../base/ini.js'
+import { inputLimits } from '../base/input-limits.js'
 import { readTextFile } from '../base/text.js'
 import { discardError } from '../base/trace.js'
 import { getS3Server } from '../client/s3-access.js'
@@ -30,7 +31,10 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
   if (credentialsFile === undefined) return [toConfigFile('')]
 
   try {
-    const profile = parseIniSection(await readTextFile(credentialsFile), 'default')
+    const profile = parseIniSection(
+      await readTextFile(credentialsFile, inputLimits.credentialBytes),
+      'default',
+    )
     const {
       aws_access_key_id: id,
       aws_secret_access_key: secret,

@@ -3,7 +3,8 @@ import { defineCommand } from '../command.js'
 export const bundleImport = defineCommand({
   path: 'bundle import',
   summary: 'Import a bundle archive into the cache of this computer',
-  about: 'Verifies the checksum of every file.',
+  about:
+    'Verifies the checksum of every file. An archive of another release can lack parts, which are then downloaded or compiled.',
   arguments: [
     { name: 'archive', about: 'File that bundle export wrote', required: true, completes: 'file' },
   ],

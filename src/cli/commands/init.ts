@@ -90,7 +90,9 @@ export const init = defineCommand({
       )
     }
 
-    context.err.write(`${file} written. Next: quorate config validate ${file}\n`)
+    const { formatShellCommand } = await import('../../machine/process.js')
+    const next = formatShellCommand(['quorate', 'config', 'validate', file])
+    context.err.write(`${file} written. Next: ${next}\n`)
     return 0
   },
 })

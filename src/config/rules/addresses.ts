@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../base/get-or-create.js'
 import { isInRange, parseAddress, parseCidr } from '../../base/ipv4.js'
 import { errorAt, type Finding, formatConfigPath } from '../finding.js'
 import { machinePath, type Rule, type ValidationInput } from './rule.js'
@@ -85,11 +86,14 @@ export const machineAddresses: Rule = (subject) => {
   })
 }
 
-export const uniqueAddresses: Rule = ({ cluster }) =>
-  cluster.machines.flatMap(({ name, address }, i) => {
-    const firstIndex = cluster.machines.findIndex((machine) => machine.address === address)
+export const uniqueAddresses: Rule = ({ cluster }) => {
+  const firstIndexes = new Map<string, number>()
+
+  return cluster.machines.flatMap(({ name, address }, i) => {
+    const firstIndex = getOrCreate(firstIndexes, address, () => i)
     const other = cluster.machines[firstIndex]?.name ?? ''
     return firstIndex < i
       ? [errorAt('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })]
       : []
   })
+}

@@ -3,6 +3,8 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { describeError } from '../../base/describe-error.js'
 import { parseIniSection } from '../../base/ini.js'
+import { inputLimits } from '../../base/input-limits.js'
+import { formatMebibytes } from '../../base/quantity.js'
 import { readTextFileSync } from '../../base/text.js'
 import { findBucketSettings } from '../backup.js'
 import type { FieldPath, Finding } from '../finding.js'
@@ -104,8 +106,10 @@ export const backupCredentials: Rule = ({ cluster }) => {
 const validateCredentialsFile = (path: string): string | undefined => {
   if (statSync(path).mode & 0o077) return 'other users can read it; run chmod 600'
 
+  if (statSync(path).size > inputLimits.credentialBytes) return 'it is too large for credentials'
+
   const { aws_access_key_id: id, aws_secret_access_key: secret } = parseIniSection(
-    readTextFileSync(path),
+    readTextFileSync(path, inputLimits.credentialBytes),
     'default',
   )
 
@@ -135,7 +139,12 @@ export const validateManifestFile = (field: FieldPath, path: string): Finding[] 
   }
   if (explainUnreadableFile(path)) return validateFile(field, path)
 
-  return readTextFileSync(path).trim() === ''
+  const { manifestBytes } = inputLimits
+  if (statSync(path).size > manifestBytes) {
+    return reportWrongType(`a file of more than ${formatMebibytes(manifestBytes)}`, 'split it')
+  }
+
+  return readTextFileSync(path, manifestBytes).trim() === ''
     ? reportWrongType('an empty file', 'fill this one, or remove the entry')
     : []
 }

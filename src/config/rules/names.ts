@@ -1,4 +1,5 @@
 import { isIPv4 } from 'node:net'
+import { getOrCreate } from '../../base/get-or-create.js'
 import { errorAt, type FieldPath, type Finding, formatConfigPath } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
@@ -107,9 +108,11 @@ export const zoneNames: Rule = ({ cluster }) =>
     ]
   })
 
-export const uniqueNames: Rule = ({ cluster }) =>
-  cluster.machines.flatMap(({ name }, i) => {
-    const firstIndex = cluster.machines.findIndex((machine) => machine.name === name)
+export const uniqueNames: Rule = ({ cluster }) => {
+  const firstIndexes = new Map<string, number>()
+
+  return cluster.machines.flatMap(({ name }, i) => {
+    const firstIndex = getOrCreate(firstIndexes, name, () => i)
     return firstIndex < i
       ? [
           errorAt('duplicate-machine-name', machinePath(i, 'name'), {
@@ -119,3 +122,4 @@ export const uniqueNames: Rule = ({ cluster }) =>
         ]
       : []
   })
+}

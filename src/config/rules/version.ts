@@ -29,7 +29,10 @@ export const describeUnknownVersion = (
     ? (closestVersion ?? `v1.${minor}.PATCH, with the number of a patch`)
     : knownVersions.at(-1)
 
-  return { found: requestedVersion, versions: supportedVersions, hint: hint ?? '' }
+  const lacksPatch = patch === undefined && isSupported(`v1.${minor}.0`)
+  const found = lacksPatch ? `${requestedVersion} without a patch number` : requestedVersion
+
+  return { found, versions: supportedVersions, hint: hint ?? '' }
 }
 
 const path = ['spec', 'kubernetesVersion']

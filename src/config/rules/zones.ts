@@ -1,5 +1,6 @@
 // Warns of machine placements in which the loss of one zone (failure domain) causes an outage.
 
+import { groupBy } from '../../base/group-by.js'
 import { joinNames } from '../../base/join-names.js'
 import {
   balancers,
@@ -34,6 +35,18 @@ export const zonesComplete: Rule = ({ cluster }) => {
   }
 
   return [warningAt('machines-without-zone', machinePath(cluster.machines.indexOf(first)), data)]
+}
+
+/** Kubernetes tells `a` from `A`, but they most likely mean one room. */
+export const zonesSpeltAlike: Rule = ({ cluster }) => {
+  const spellings = groupBy(listZones(cluster.machines), (zone) => zone.toLowerCase())
+
+  return [...spellings.values()].flatMap(([first = '', second]) => {
+    const machine = second && cluster.machines.find(({ zone }) => zone === second)
+    return machine
+      ? [warningAt('zones-differ-in-case', zonePath(cluster, machine), { first, second })]
+      : []
+  })
 }
 
 /** Warns if all machines are in one zone. The spread rules below then report nothing. */

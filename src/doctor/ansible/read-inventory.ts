@@ -9,7 +9,7 @@ import type { Mapping, Value } from '../jinja/values.js'
 import { InputLimitError } from '../limits.js'
 import { Inventory } from './inventory.js'
 import type { Repository } from './repository.js'
-import { asMapping, findLineRange, parseAnsibleYaml } from './yaml.js'
+import { asMapping, findInvalidYamlLine, findLineRange, parseAnsibleYaml } from './yaml.js'
 
 /** A value in an INI file is a literal of Python if it looks like one. */
 const parseIniValue = (text: string): Value => {
@@ -80,8 +80,10 @@ const isGroupDefinition = (value: Value): boolean =>
   value === null ||
   (value instanceof Map && [...value.keys()].every((key) => /^(hosts|children|vars)$/.test(key)))
 
+const isYaml = ({ text }: SourceFile): boolean => /^[ \t]+(hosts|children):/m.test(text)
+
 const addFile = (inventory: Inventory, file: SourceFile): boolean => {
-  if (!/^[ \t]+(hosts|children):/m.test(file.text)) return addIniFile(inventory, file)
+  if (!isYaml(file)) return addIniFile(inventory, file)
 
   const groups = asMapping(parseAnsibleYaml(file.text))
   if (![...groups.values()].every(isGroupDefinition)) return false
@@ -97,10 +99,12 @@ export const mayBeInventory = ({ path, text }: SourceFile): boolean =>
   (/invent|hosts|\.ini$|(^|\/)(prod\w*|staging)$/i.test(path) || /\bansible_\w*host/.test(text)) &&
   /^(\[[\w.-]+\]|[ \t]+(hosts|children):)/m.test(text)
 
+const isNamedInventory = ({ path }: SourceFile): boolean =>
+  /(^|\/)(hosts|inventory)[^/]*$|(^|\/)inventor(y|ies)\//.test(path)
+
 /** Other files, such as Ingresses and the settings of any program, can look like inventories. */
-const isSurelyInventory = ({ path, text }: SourceFile): boolean =>
-  /(^|\/)(hosts|inventory)[^/]*$|(^|\/)inventor(y|ies)\//.test(path) &&
-  /\bansible_\w*host\b/.test(text)
+const isSurelyInventory = (file: SourceFile): boolean =>
+  isNamedInventory(file) && /\bansible_\w*host\b/.test(file.text)
 
 /** Undefined if the files are not an inventory with hosts. */
 const parseInventory = (
@@ -109,6 +113,15 @@ const parseInventory = (
 ): Inventory | undefined => {
   const inventory = new Inventory(files.map(({ path }) => path))
   try {
+    for (const file of files.filter(isNamedInventory).filter(isYaml)) {
+      const line = findInvalidYamlLine(file.text)
+      if (line)
+        return void repository.dropInventory(
+          [file.path],
+          `line ${line} is not valid YAML for Ansible`,
+        )
+    }
+
     const isValid = files.every((file) => addFile(inventory, file))
     if (!isValid && files.some(isSurelyInventory)) {
       repository.dropInventory(inventory.paths, 'doctor cannot read it as an inventory')

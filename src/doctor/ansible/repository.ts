@@ -64,6 +64,7 @@ export class Repository {
     const name = paths.join(', ')
     this.skipped.set(name, reason)
     this.droppedInventories.add(name)
+    for (const path of paths) this.inventoryPaths.add(path)
   }
 
   /** A name that was built from `playbook_dir` or `role_path` is already a whole path. */

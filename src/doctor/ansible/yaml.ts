@@ -31,6 +31,8 @@ const parsePlainScalar = (text: string): Value => {
   if (/^(~|null|)$/i.test(text)) return null
   if (/^(true|yes|on)$/i.test(text)) return true
   if (/^(false|no|off)$/i.test(text)) return false
+  if (/^0[0-7]{1,15}$/.test(text)) return Number.parseInt(text, 8)
+  if (/^0x[\da-fA-F]{1,12}$/.test(text)) return Number(text)
 
   return /^-?(0|[1-9]\d{0,14})(\.\d*[1-9])?$/.test(text) ? Number(text) : text
 }
@@ -45,6 +47,12 @@ const parseStrictly = (
   const isValid = errors.every(({ message }) => message.startsWith('Comments must be separated'))
   return isValid ? { root: contents, lineCounter } : undefined
 }
+
+/** The first line that Ansible would not accept, if there is one. */
+export const findInvalidYamlLine = (text: string): number | undefined =>
+  parseAnsibleYaml(text) === undefined
+    ? parseDocument(text, { schema: 'failsafe', uniqueKeys: false }).errors[0]?.linePos?.[0].line
+    : undefined
 
 /** PyYAML accepts any indentation within quotes and brackets. */
 const indentContinuations = (text: string): string =>

@@ -1,4 +1,5 @@
 import type { Analyzer } from '../analyzer.js'
+import { definePastedRule } from '../pasted-rule.js'
 import { noApiBackendReason } from '../proxy/recognise-api.js'
 import { serverListRules } from '../proxy/server-list.js'
 import { listApiBackends } from './api-backends.js'
@@ -14,6 +15,7 @@ export const haproxyAnalyzer: Analyzer = {
   ...haproxyReader,
   rules: [
     ...syntaxRules,
+    definePastedRule(haproxyReader),
     ...readinessRules,
     ...failoverRules,
     ...trafficRules,

@@ -1,5 +1,6 @@
 import type { Analyzer } from '../analyzer.js'
 import { limits } from '../limits.js'
+import { definePastedRule } from '../pasted-rule.js'
 import { listVrrpBalancers } from './balancers.js'
 import { ipvsRules, listApiVirtualServers } from './ipvs-rules.js'
 import { peerRules } from './peer-rules.js'
@@ -14,6 +15,7 @@ import { weightRules } from './weight-rules.js'
 export const keepalivedAnalyzer: Analyzer = {
   ...keepalivedReader,
   rules: [
+    definePastedRule(keepalivedReader, { ignoresMark: false }),
     ...startRules,
     ...trackingRules,
     ...weightRules,

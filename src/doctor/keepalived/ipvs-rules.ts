@@ -48,6 +48,14 @@ const findCheck = ({ children }: Block): Block | undefined =>
 /** The highest recommended values. Times are in seconds. */
 const retryLimits = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
+/** `nb_get_retry` is an older name of `retry` in an HTTP check. Of the two, the last one counts. */
+const getRetryKeyword = (check: Block | undefined): string => {
+  const keywords = check?.words[0]?.endsWith('_GET') ? ['retry', 'nb_get_retry'] : ['retry']
+  return (
+    check?.children.findLast(({ words }) => keywords.includes(words[0] ?? ''))?.words[0] ?? 'retry'
+  )
+}
+
 /** The settings that apply to the check of a server. NaN if a variable hides one. */
 const readTiming = (service: Block, server: Block): typeof retryLimits & { delay_loop: number } => {
   const check = findCheck(server)
@@ -59,7 +67,7 @@ const readTiming = (service: Block, server: Block): typeof retryLimits & { delay
   return {
     delay_loop: read('delay_loop', 60),
     connect_timeout: read('connect_timeout', 5),
-    retry: read('retry', isTcp ? 1 : read('nb_get_retry', 1)),
+    retry: read(getRetryKeyword(check), 1),
     delay_before_retry: read('delay_before_retry', isTcp ? 1 : 3),
   }
 }
@@ -84,7 +92,12 @@ const speedUpChecks = (
     const check = findCheck(server)
     if (!check) return []
 
-    const loweredSettings = findExceededLimits(retryLimits, readTiming(service, server))
+    const loweredSettings = Object.fromEntries(
+      Object.entries(findExceededLimits(retryLimits, readTiming(service, server))).map(
+        ([keyword, value]) => [keyword === 'retry' ? getRetryKeyword(check) : keyword, value],
+      ),
+    )
+
     return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, loweredSettings)]
   })
 

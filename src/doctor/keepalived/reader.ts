@@ -62,9 +62,15 @@ const findUnknownLines = (top: readonly Block[]): Block[] =>
     )
   })
 
+/** Such as `ADVERT_INT 1`. Without a value, the word is more likely a placeholder. */
+const isKeywordInUpperCase = ({ words: [first = '', value] }: Block): boolean =>
+  value !== undefined && !isKnownKeyword(first) && isKnownKeyword(first.toLowerCase())
+
 /** A variable or an ellipsis that stands for whole lines. */
-const isInsertion = ({ words: [first = ''] }: Block): boolean =>
-  isPlaceholder(first) || first.startsWith('..')
+const isInsertion = (block: Block): boolean => {
+  const [first = ''] = block.words
+  return (isPlaceholder(first) && !isKeywordInUpperCase(block)) || first.startsWith('..')
+}
 
 /** The names of checks, such as `TCP_CHECK`, look like placeholders, so only variables count. */
 const findInsertedServers = (top: readonly Block[]): Block[] =>
@@ -98,7 +104,8 @@ const parseConfig = (
     const reason = mayBeValid
       ? 'a template or a missing file hides the block of this line'
       : 'keepalived does not accept this keyword here'
-    siblings.skip(line.file, line.line, reason)
+    const caseHint = isKeywordInUpperCase(line) ? '; write it in lower case' : ''
+    siblings.skip(line.file, line.line, reason + caseHint)
   }
 
   const definitions = parseCheckDefinitions(top, siblings)

@@ -1,4 +1,5 @@
 import type { Analyzer } from '../analyzer.js'
+import { definePastedRule } from '../pasted-rule.js'
 import { noApiBackendReason } from '../proxy/recognise-api.js'
 import { serverListRules } from '../proxy/server-list.js'
 import { listApiStreamRoutes } from './api-streams.js'
@@ -9,6 +10,7 @@ export const nginxAnalyzer: Analyzer = {
   ...nginxReader,
   rules: [
     ...nginxRules,
+    definePastedRule(nginxReader),
     ...serverListRules({
       program: 'nginx',
       proxies: (site) =>

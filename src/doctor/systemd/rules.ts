@@ -5,6 +5,7 @@ import { type Analyzer, locateLine, type Rule } from '../analyzer.js'
 import { createEdits } from '../correction.js'
 import { getSourceLines, locateSetting } from '../formats/setting.js'
 import { limits } from '../limits.js'
+import { definePastedRule } from '../pasted-rule.js'
 import { brokenContinuation, clusterBinaries, listUnitValues, systemdReader } from './reader.js'
 
 const lostFlags: Rule = {
@@ -110,5 +111,5 @@ warning, because the file on the machine can have the same name.`,
 
 export const systemdAnalyzer: Analyzer = {
   ...systemdReader,
-  rules: [lostFlags, noRestart, misspeltBinary],
+  rules: [lostFlags, noRestart, misspeltBinary, definePastedRule(systemdReader)],
 }

@@ -32,8 +32,11 @@ export interface BackupRow {
 const newestFirst = (a: BackupRow, b: BackupRow): number =>
   b.at.localeCompare(a.at) || a.name.localeCompare(b.name)
 
-/** Newest first. Needs no key, because it reads only their names. */
-export const listLocation = async (location: BackupLocation): Promise<BackupRow[]> => {
+/** Newest first. Needs no key, because it reads only their names. Warns of empty files. */
+export const listLocation = async (
+  location: BackupLocation,
+  emit: Emit = () => {},
+): Promise<BackupRow[]> => {
   const files = await location.list()
   const restoreTests = files.flatMap(({ name }) => parseVerificationMarkerName(name) ?? [])
   const testTimes = new Map(restoreTests.map(({ backup, at }) => [backup, at]))
@@ -42,6 +45,15 @@ export const listLocation = async (location: BackupLocation): Promise<BackupRow[
   for (const { name, bytes } of files) {
     const nameParts = parseBackupName(name)
     if (!nameParts) continue
+
+    if (bytes === 0) {
+      emit({
+        type: 'note',
+        level: 'warning',
+        text: `${name} in ${location.name} is empty, so it is no backup`,
+      })
+      continue
+    }
 
     const provenAt = testTimes.get(name)
     rows.push({ name, bytes, ...nameParts, ...(provenAt ? { provenAt } : {}) })
@@ -76,7 +88,7 @@ export const listClusterBackups = async (
   const locations = openClusterLocations(target)
   const listings = await Promise.allSettled(
     locations.map(async (location) =>
-      (await listLocation(location))
+      (await listLocation(location, emit))
         .filter(({ cluster }) => cluster === target.cluster.name)
         .map((row) => ({ row: { ...row, place: location.name }, location })),
     ),

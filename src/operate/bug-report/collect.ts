@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { replaceFile } from '../../base/atomic-file.js'
+import { inputLimits } from '../../base/input-limits.js'
 import { readTextFile } from '../../base/text.js'
 import { discardError } from '../../base/trace.js'
 import { tarEnd, writeTarText } from '../../bundle/tar-write.js'
@@ -94,7 +95,8 @@ const readClusterFile = async (
   file: string | undefined,
   cluster: Cluster | undefined,
 ): Promise<string | undefined> => {
-  if (file !== undefined && isPath(file)) return filterClusterFile(await readTextFile(file))
+  if (file !== undefined && isPath(file))
+    return filterClusterFile(await readTextFile(file, inputLimits.clusterFileBytes))
   return cluster && filterClusterFile(toYaml(cluster))
 }
 

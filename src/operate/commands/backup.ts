@@ -74,7 +74,7 @@ export const listBackups = async (from: string, emit: Emit = () => {}): Promise<
   const isCluster = isFile || isKnownCluster(from)
   const isDirectory = !isCluster || (existsSync(from) && !isFile)
 
-  const rows = isDirectory ? await listLocation(openBackupLocation(from)) : []
+  const rows = isDirectory ? await listLocation(openBackupLocation(from), emit) : []
   if (rows.length > 0 || !isCluster) return rows
 
   const backups = await withCluster(from, emit, (target) => listClusterBackups(target, emit))

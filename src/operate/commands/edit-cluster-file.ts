@@ -3,6 +3,7 @@
 
 import { realpath, stat } from 'node:fs/promises'
 import { fillFile } from '../../base/atomic-file.js'
+import { inputLimits } from '../../base/input-limits.js'
 import { readTextFile } from '../../base/text.js'
 import { fallBackTo } from '../../base/trace.js'
 import { loadLocated } from '../../config/load.js'
@@ -32,7 +33,7 @@ export interface EditedFile {
 type ExplainErrors = (errors: readonly Problem[]) => ProblemError | undefined
 
 const readText = (file: string): Promise<string> =>
-  readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+  readTextFile(file, inputLimits.clusterFileBytes).catch((error: NodeJS.ErrnoException) => {
     throw problemError('file-access-failed', { file, reason: error.message }, { cause: error })
   })
 

@@ -17,7 +17,7 @@ afterAll(() => rmSync(root, { recursive: true }))
 const formatName = (day: number, authority = '1a2b3c4d', cluster = 'demo'): string =>
   `${cluster}-2026010${day}T000000Z-${authority}.tar.gz.age`
 
-const store = (machine: string, name: string, content = Buffer.alloc(0)): void => {
+const store = (machine: string, name: string, content = Buffer.alloc(1)): void => {
   mkdirSync(join(root, machine), { recursive: true })
   writeFileSync(join(root, machine, name), content)
 }

@@ -1,6 +1,7 @@
 // Reads the desired objects of an add-on: the built-in ones, the user's manifests or a chart.
 
 import { describeError } from '../../../base/describe-error.js'
+import { inputLimits } from '../../../base/input-limits.js'
 import { readTextFile } from '../../../base/text.js'
 import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
@@ -33,7 +34,7 @@ export interface DesiredAddon {
  */
 export const readManifests = async ({ addons }: Cluster): Promise<KubernetesObject[]> => {
   const files = (addons?.manifests ?? []).map((path, i) =>
-    readTextFile(path)
+    readTextFile(path, inputLimits.manifestBytes)
       .then(parseAddonObjects)
       .catch((error: unknown) => {
         throw problemError('unreadable-referenced-file', {

@@ -109,4 +109,12 @@ Kubernetes spreads pods across zones only on nodes that have the zone label.`,
 failure domains: racks, rooms or virtualization hosts.`,
     exit: 2,
   },
+  'Q1505 zones-differ-in-case': {
+    title: 'Zones differ only in letter case',
+    message: '{first} and {second} count as two zones',
+    remedy: 'if they are the same place, write {first}',
+    explain: `Kubernetes and quorate compare zones letter by letter. If both names mean one place, its
+loss takes more machines than quorate predicts.`,
+    exit: 2,
+  },
 } satisfies CodeEntries
