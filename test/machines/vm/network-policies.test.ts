@@ -113,7 +113,11 @@ ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
 
     it('get the default in the existing cluster once those are deleted', async () => {
       await sh(`${kubectl} delete networkpolicy --all --all-namespaces`)
-      await ok({}, 'apply')
+
+      // With one CPU, a lease can be late, and a default waits while any necessary check fails.
+      await expect
+        .poll(() => ok({}, 'apply'), { timeout: 900_000 })
+        .not.toContain('left for a later run')
 
       await create(onlyFriends)
       await expectResponses(enforced)
