@@ -113,6 +113,12 @@ describe('evaluating a recorded run', () => {
       lines.splice(5, 1)
       return lines.join('\n')
     })
+    expect(getVerdict(await evaluate(copy), 'proxy-kill')).toBe('not-evaluated')
+
+    // If the server had skipped the event, the drill would not have counted it either.
+    const countsPath = join(copy, 'faults', proxyFault, 'counts.json')
+    const counts = JSON.parse(await readFile(countsPath, 'utf8'))
+    await writeFile(countsPath, JSON.stringify({ ...counts, watches: counts.watches - 1 }))
 
     expect(getVerdict(await evaluate(copy), 'proxy-kill')).toBe('fail')
   })

@@ -118,7 +118,9 @@ describe('a kind that cannot be read', () => {
 
   it('ends at the deadline if the pages never end', async () => {
     const { client, faults } = await startPagedApi([])
-    faults.pods = respondWith(200, '{"metadata":{"continue":"more"},"items":[]}')
+    let page = 0
+    faults.pods = (response) =>
+      response.end(JSON.stringify({ metadata: { continue: `page-${page++}` }, items: [] }))
 
     const { unread } = await readClusterObjects(client, { idleMs: neverMs, withinMs: 200 })
 
