@@ -7,10 +7,10 @@ export const parseIniSection = (text: string, section: string): Record<string, s
   let isInSection = false
 
   for (const line of text.split(/\r?\n/)) {
-    const [, header] = /^\s*\[\s*(?:profile\s+)?([^\]]+?)\s*\]/.exec(line) ?? []
-    if (header !== undefined) isInSection = header === section
+    const [, header] = /^\s*\[([^\]]+)\]/.exec(line) ?? []
+    if (header !== undefined) isInSection = header.trim().replace(/^profile\s+/, '') === section
 
-    const [, name, value] = /^([a-z_]+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
+    const [, name, value] = /^([a-z_]+)\s*=\s*(\S.*)/.exec(line.trimEnd()) ?? []
     if (isInSection && name && value) values[name] = value
   }
 

@@ -93,7 +93,11 @@ export const parseLeaseRenewTime = (value: Buffer): string | undefined => {
   }
 
   const seconds = decodeProtobufFields(message).get(1)
-  return typeof seconds === 'bigint' ? new Date(Number(seconds) * 1000).toISOString() : undefined
+  if (typeof seconds !== 'bigint') return undefined
+
+  // A damaged copy can have a number that is no date.
+  const renewTime = new Date(Number(seconds) * 1000)
+  return Number.isNaN(renewTime.getTime()) ? undefined : renewTime.toISOString()
 }
 
 export const isUsableCopy = (copy: DataCopy | DamagedCopy): copy is DataCopy => 'revision' in copy

@@ -3,13 +3,8 @@ import { basename, join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { analyzers } from '../../src/doctor/analyzers.js'
+import { damageWith, fuzzSettings, fuzzTimeoutMs, withoutHanging } from '../support/fuzz.js'
 import { diagnose, fixtures } from './support/samples.js'
-
-// QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS search further.
-const settings = {
-  seed: Number(process.env.QUORATE_FUZZ_SEED ?? 1),
-  numRuns: Number(process.env.QUORATE_FUZZ_RUNS ?? 100),
-}
 
 const readSamples = (directory: string, pattern: RegExp) =>
   readdirSync(directory, { recursive: true, withFileTypes: true })
@@ -30,38 +25,7 @@ const samples = [
   },
 ]
 
-const piece = fc.oneof(
-  fc.constantFrom(
-    ...'{}[]"\'\\#!;$=,:*&@-/ \t\n\r\0\x1b\u202e',
-    '\\\n',
-    '---\n',
-    '*tls',
-    'include *\n',
-    '__proto__',
-    'constructor',
-    '-1',
-    '0',
-    '1e999',
-    '',
-  ),
-  fc.string({ unit: 'binary', maxLength: 8 }),
-  fc.constantFrom(...new Set(samples.flatMap(({ text }) => text.split(/(?<=\n)|(?= )/)))),
-)
-
-/** Each edit replaces some words, so that most of the file still reaches the rules. */
-const edits = fc.array(
-  fc.record({ at: fc.nat(), count: fc.constantFrom(0, 1, 1, 2, 5, 40), piece }),
-  { minLength: 1, maxLength: 6 },
-)
-
-const applyEdits = (
-  text: string,
-  changes: { at: number; count: number; piece: string }[],
-): string => {
-  const words = text.split(/(?=[\s=,:])|(?<=[\s=,:])/)
-  for (const { at, count, piece } of changes) words.splice(at % (words.length + 1), count, piece)
-  return words.join('')
-}
+const damages = damageWith(samples.map(({ text }) => text))
 
 it.each(analyzers.map((analyzer) => ({ name: analyzer.name, analyzer })))(
   '$name survives damaged files',
@@ -72,12 +36,12 @@ it.each(analyzers.map((analyzer) => ({ name: analyzer.name, analyzer })))(
     fc.assert(
       fc.property(
         fc.constantFrom(...recognisedSamples),
-        edits,
+        damages,
         fc.constantFrom(...samples),
-        ({ path, text }, changes, other) => {
-          const file = { path, text: applyEdits(text, changes) }
+        ({ path, text }, damage, other) => {
+          const file = { path, text: damage(text) }
           const hosts = { a: [file, ...(other.path === path ? [] : [other])], b: [{ path, text }] }
-          const { findings, examined, unexamined } = diagnose(hosts)
+          const { findings, examined, unexamined } = withoutHanging(() => diagnose(hosts))
 
           expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
           expect(
@@ -94,7 +58,8 @@ it.each(analyzers.map((analyzer) => ({ name: analyzer.name, analyzer })))(
           }
         },
       ),
-      settings,
+      fuzzSettings(100),
     )
   },
+  fuzzTimeoutMs,
 )

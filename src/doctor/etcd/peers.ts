@@ -196,11 +196,13 @@ const findListenMistake = (member: MemberConfig): Mistake | undefined => {
   }
 }
 
-const normaliseInitialCluster = (member: MemberConfig): string =>
-  getInitialPeers(member)
-    .map(({ name, url }) => `${name.trim()}=${url?.text}`)
-    .sort()
-    .join()
+/** Undefined if an entry has no URL: such a list is no model for another member. */
+const normaliseInitialCluster = (member: MemberConfig): string | undefined => {
+  const peers = getInitialPeers(member)
+  const entries = peers.flatMap(({ name, url }) => (url ? `${name.trim()}=${url.text}` : []))
+
+  return entries.length === peers.length ? entries.sort().join() : undefined
+}
 
 const getClusterToken = (member: MemberConfig): string | undefined =>
   isFlagUnset(member, 'initial-cluster-token')
@@ -329,10 +331,10 @@ Members with data ignore the state, and installers set it after the first start,
     )
     const groups = new Map<string, MemberConfig[]>()
     for (const member of members) {
-      groups.set(normaliseInitialCluster(member), [
-        ...(groups.get(normaliseInitialCluster(member)) ?? []),
-        member,
-      ])
+      const initialCluster = normaliseInitialCluster(member)
+      if (initialCluster === undefined) continue
+
+      groups.set(initialCluster, [...(groups.get(initialCluster) ?? []), member])
     }
 
     for (const group of groups.values()) {

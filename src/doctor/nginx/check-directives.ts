@@ -222,7 +222,7 @@ export function* checkDirectives({
       if (!mayHaveServer) {
         yield {
           at,
-          message: `The upstream ${values[0]} has no server`,
+          message: `The upstream ${values[0] ?? 'without a name'} has no server`,
           correction: '# Add a line "server ADDRESS:PORT;" for each server.',
         }
       }
