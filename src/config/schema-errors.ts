@@ -227,6 +227,12 @@ const toFindings = (issue: Issue, root: unknown, parentPath: FieldPath = []): Fi
       }
       return reportOutOfRange(describeValue(value), `be at least ${issue.minimum}`)
     case 'too_big':
+      if (Array.isArray(value)) {
+        return reportOutOfRange(
+          `a list of ${value.length} entries`,
+          `have at most ${issue.maximum}`,
+        )
+      }
       return reportOutOfRange(describeValue(value), `be at most ${issue.maximum}`)
     case 'invalid_format':
       return reportOutOfRange(describeValue(value), `be ${issue.message}`)

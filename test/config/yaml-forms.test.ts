@@ -100,7 +100,7 @@ describe('a cluster file is refused with the limit', () => {
     const row = '    - { name: w, address: 10.0.0.9, roles: [worker] }\n'
 
     expect(listMessages(load(plain + row.repeat(inputLimits.machines)))).toEqual([
-      expect.stringContaining(String(inputLimits.machines)),
+      expect.stringContaining(`entries; it must have at most ${inputLimits.machines}`),
     ])
   })
 

@@ -795,7 +795,7 @@ env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
     'accepts no packet of a pod before the network plugin has applied its policies',
     async () => {
       const script = `mkdir -p /run/lock
-nft 'table ip calico { chain filter-FORWARD { type filter hook forward priority 0; ip saddr 10.244.0.0/16 accept comment "quorate-1"; drop; }; }'
+nft 'table ip calico { chain filter-FORWARD { type filter hook forward priority 0; drop; }; }'
 iptables -P FORWARD DROP; iptables -N cali-FORWARD; iptables -A FORWARD -j cali-FORWARD; iptables -A FORWARD -j REJECT
 set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
 $firewall open && $firewall check && $firewall list | grep calico
