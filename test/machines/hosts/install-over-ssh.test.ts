@@ -381,6 +381,7 @@ describe('hosts over SSH', () => {
         },
       },
       network: { podSubnet: '10.245.0.0/16', serviceSubnet: '10.97.0.0/16' },
+      addons: { networkPolicies: 'reject' },
       ssh: login(),
       machines: extraHosts,
     }
