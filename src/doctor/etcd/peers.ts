@@ -1,6 +1,7 @@
 // Doctor rules for etcd's bootstrap settings: member names, peer URLs and initial-cluster must
 // agree. A founder is a member that bootstraps the cluster instead of joining an existing one.
 
+import { groupBy } from '../../base/group-by.js'
 import type { Rule } from '../analyzer.js'
 import { confirmFirst } from '../correction.js'
 import type { Mistake } from '../finding.js'
@@ -329,13 +330,8 @@ Members with data ignore the state, and installers set it after the first start,
     const members = listConfiguredMembers(site).filter(
       (member) => !member.isManagedByKubeadm && getInitialPeers(member).length > 1,
     )
-    const groups = new Map<string, MemberConfig[]>()
-    for (const member of members) {
-      const initialCluster = normaliseInitialCluster(member)
-      if (initialCluster === undefined) continue
-
-      groups.set(initialCluster, [...(groups.get(initialCluster) ?? []), member])
-    }
+    const groups = groupBy(members, normaliseInitialCluster)
+    groups.delete(undefined)
 
     for (const group of groups.values()) {
       const [first] = group

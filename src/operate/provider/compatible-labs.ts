@@ -1,7 +1,7 @@
 import { validateTogether } from '../../config/neighbours.js'
 import { listHostedLabs } from '../../lab/lab.js'
 import type { Cluster } from '../../model/cluster.js'
-import { combineErrors, ProblemError } from '../../model/problem.js'
+import { combineProblems } from '../../model/problem.js'
 import { readApplied } from '../state/applied.js'
 import { getStateDir, getStateRoot } from '../state/state.js'
 
@@ -24,6 +24,6 @@ export const requireCompatibleLabs = async (cluster: Cluster): Promise<void> => 
   )
 
   if (conflicts.length > 0) {
-    throw combineErrors(conflicts.map(({ problem }) => new ProblemError(problem)))
+    throw combineProblems(conflicts.map(({ problem }) => problem))
   }
 }

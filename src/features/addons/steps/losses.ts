@@ -16,7 +16,7 @@ import { getApiGroupPath, type LiveObject } from '../../../client/kubernetes-obj
 import type { Cluster } from '../../../model/cluster.js'
 import type { OwnerReference } from '../../../model/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
-import { combineErrors, ProblemError, problem } from '../../../model/problem.js'
+import { combineProblems, problem } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import { listForeignFields } from '../../../steps/edits/object-fields.js'
 import { formatObjectName } from '../../../steps/edits/object-record.js'
@@ -244,6 +244,6 @@ export const requireLossesAccepted = (
   losses: readonly Loss[],
 ): void => {
   if (losses.length > 0 && !acceptLoss) {
-    throw combineErrors(losses.map((loss) => new ProblemError(loss.problem)))
+    throw combineProblems(losses.map((loss) => loss.problem))
   }
 }

@@ -2,7 +2,7 @@
 // Anything unsupported is added to the draft as an obstacle, which stops the adoption.
 
 import { posix } from 'node:path'
-import { compareVersions } from '../../../base/version.js'
+import { compareVersions, isNewerVersion, isOlderVersion } from '../../../base/version.js'
 import { completeVersions } from '../../../config/component-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
 import { findConfiguredProcess, findHostFileText } from '../../../model/discovery.js'
@@ -92,14 +92,14 @@ export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]):
       )
     }
 
-    if (compareVersions(version, oldestSupported) < 0) {
+    if (isOlderVersion(version, oldestSupported)) {
       return refuse(
         `it runs etcd ${version}, and quorate continues from ${oldestSupported}`,
         `update etcd to ${oldestSupported} or later`,
       )
     }
 
-    if (compareVersions(toMinor(version), newestMinor) > 0) {
+    if (isNewerVersion(toMinor(version), newestMinor)) {
       return refuse(
         `it runs etcd ${version}, and quorate operates etcd up to ${newestMinor}`,
         'quorate adopt --observe checks it, drills it and saves backups',
@@ -112,7 +112,7 @@ export const deriveStackedEtcd = (draft: Draft, manifests: readonly Manifest[]):
   const newest = versions.sort((a, b) => compareVersions(a.version, b.version)).at(-1)
   const minor =
     etcdMinors.find((candidate) => candidate === toMinor(newest?.version ?? '')) ?? defaultEtcdMinor
-  const isNewer = newest && compareVersions(newest.version, completeVersions({}, minor).etcd) > 0
+  const isNewer = newest && isNewerVersion(newest.version, completeVersions({}, minor).etcd)
 
   return {
     version: minor === defaultEtcdMinor ? undefined : minor,

@@ -2,7 +2,7 @@
 // completed change and `intended` an unfinished one. A takeover is the adoption of a kubeadm
 // cluster.
 
-import { isNewerVersion } from '../../../base/version.js'
+import { compareVersions, isNewerVersion } from '../../../base/version.js'
 import {
   getEtcdMinor,
   minEtcdPatchForUpgrade,
@@ -56,7 +56,7 @@ const queryMemberVersions = async ({ baseline, session }: ChangeContext): Promis
  * members can be rolled back only until then.
  */
 export const findEtcdVersionRefusals = (versions: readonly string[], to: string): Problem[] => {
-  const [oldest = to] = versions.toSorted((a, b) => (isNewerVersion(a, b) ? 1 : -1))
+  const [oldest = to] = versions.toSorted(compareVersions)
   const fromMinor = parseMinorNumber(oldest)
   const minorDistance = parseMinorNumber(to) - fromMinor
 
